@@ -8,7 +8,7 @@ namespace Granary.Aspire.Tests;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSample>
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_referencing_project_reads_and_writes()
@@ -17,9 +17,9 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
         await using var store = await sample.Connect("store");
 
         await Send(service, HttpMethod.Put, "/notes/written/blue");
-        await store.PutAsync("notes/read", "green", cancellationToken: Stop);
+        await store.PutAsync("notes/read", "green", cancellationToken: Cancellation);
 
-        Assert.Equal("blue", (await store.GetAsync("notes/written", Stop))?.Value.ToString());
+        Assert.Equal("blue", (await store.GetAsync("notes/written", Cancellation))?.Value.ToString());
         Assert.Equal("green", await Send(service, HttpMethod.Get, "/notes/read"));
     }
 
@@ -27,13 +27,13 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
     public async Task A_watch_streams_through_the_proxy()
     {
         await using var store = await sample.Connect("store");
-        var first = await store.PutAsync("watched", "first", cancellationToken: Stop);
-        await using var watch = store.WatchAsync(KeyRange.Prefix("watched"), new WatchOptions { StartRevision = first.Revision }, Stop).GetAsyncEnumerator(Stop);
-        Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(RunningSample.Timeout, Stop));
+        var first = await store.PutAsync("watched", "first", cancellationToken: Cancellation);
+        await using var watch = store.WatchAsync(KeyRange.Prefix("watched"), new WatchOptions { StartRevision = first.Revision }, Cancellation).GetAsyncEnumerator(Cancellation);
+        Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(RunningSample.Timeout, Cancellation));
 
-        var second = await store.PutAsync("watched", "second", cancellationToken: Stop);
+        var second = await store.PutAsync("watched", "second", cancellationToken: Cancellation);
 
-        Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(RunningSample.Timeout, Stop));
+        Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(RunningSample.Timeout, Cancellation));
         Assert.Equal(second.Revision, watch.Current.Revision);
     }
 
@@ -46,7 +46,7 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
         Assert.Equal("1", await Send(service, HttpMethod.Post, "/counters/apples"));
         Assert.Equal("2", await Send(service, HttpMethod.Post, "/counters/apples"));
 
-        var rows = (await store.RangeAsync(KeyRange.Prefix("orleans/"), cancellationToken: Stop)).KeyValues;
+        var rows = (await store.RangeAsync(KeyRange.Prefix("orleans/"), cancellationToken: Cancellation)).KeyValues;
         Assert.Superset(new HashSet<string> { "membership", "storage", "directory" }, rows.Select(static row => row.Key.ToString().Split('/')[2]).ToHashSet());
         var state = Assert.Single(rows, static row => row.Key.ToString().StartsWith("orleans/samples/storage/", StringComparison.Ordinal));
         Assert.Contains("apples", state.Key.ToString(), StringComparison.Ordinal);
@@ -66,7 +66,7 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
         string[] expected = ["service: KV/Put", "store: etcdserverpb.KV/Put", "store: write", "store: commit"];
         string[] spans = [];
         var error = await Record.ExceptionAsync(() => Eventually.Holds(
-            "the spans have arrived", async () => !expected.Except(spans = await Spans(dashboard, trace)).Any(), TimeSpan.FromSeconds(60), Stop));
+            "the spans have arrived", async () => !expected.Except(spans = await Spans(dashboard, trace)).Any(), TimeSpan.FromSeconds(60), Cancellation));
         Assert.True(error is null, $"{error?.Message} The dashboard has: {string.Join(", ", spans)}");
     }
 
@@ -75,8 +75,8 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
     {
         var link = Assert.Single((await sample.Healthy("store")).Snapshot.Urls, static url => !url.IsInternal);
 
-        Assert.Equal(("Console", $"{await sample.App.GetConnectionStringAsync("store", Stop)}/console"), (link.DisplayProperties.DisplayName, link.Url));
-        Assert.Contains("Granary", await PlainHttp.Get(link.Url, Stop), StringComparison.Ordinal);
+        Assert.Equal(("Console", $"{await sample.App.GetConnectionStringAsync("store", Cancellation)}/console"), (link.DisplayProperties.DisplayName, link.Url));
+        Assert.Contains("Granary", await PlainHttp.Get(link.Url, Cancellation), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -85,21 +85,21 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
         await using var store = await sample.Connect("store");
         await using var cache = await sample.Connect("cache");
 
-        await cache.PutAsync("only/cached", "yes", cancellationToken: Stop);
+        await cache.PutAsync("only/cached", "yes", cancellationToken: Cancellation);
 
-        Assert.NotNull(await cache.GetAsync("only/cached", Stop));
-        Assert.Null(await store.GetAsync("only/cached", Stop));
+        Assert.NotNull(await cache.GetAsync("only/cached", Cancellation));
+        Assert.Null(await store.GetAsync("only/cached", Cancellation));
     }
 
     [Fact]
     public async Task A_missing_program_fails_only_its_resource_and_logs_the_remedy()
     {
         var failed = await sample.App.ResourceNotifications
-            .WaitForResourceAsync("missing", static change => change.Snapshot.State?.Text == KnownResourceStates.FailedToStart, Stop).WaitAsync(RunningSample.Timeout, Stop);
+            .WaitForResourceAsync("missing", static change => change.Snapshot.State?.Text == KnownResourceStates.FailedToStart, Cancellation).WaitAsync(RunningSample.Timeout, Cancellation);
 
         var lines = sample.App.Services.GetRequiredService<ResourceLoggerService>().WatchAsync(failed.ResourceId).SelectMany(static batch => batch);
-        Assert.True(await lines.AnyAsync(static line => line.Content.Contains("does not exist. Install Granary", StringComparison.Ordinal), Stop)
-            .AsTask().WaitAsync(TimeSpan.FromSeconds(30), Stop));
+        Assert.True(await lines.AnyAsync(static line => line.Content.Contains("does not exist. Install Granary", StringComparison.Ordinal), Cancellation)
+            .AsTask().WaitAsync(TimeSpan.FromSeconds(30), Cancellation));
     }
 
     [Theory]
@@ -109,7 +109,7 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
     {
         await using (var before = await sample.Connect(name))
         {
-            await before.PutAsync("restarted", "yes", cancellationToken: Stop);
+            await before.PutAsync("restarted", "yes", cancellationToken: Cancellation);
         }
 
         await Command(name, KnownResourceCommands.StopCommand, KnownResourceStates.TerminalStates);
@@ -117,15 +117,15 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
         await sample.Healthy(name);
 
         await using var after = await sample.Connect(name);
-        Assert.Equal(survives, await after.GetAsync("restarted", Stop) is not null);
+        Assert.Equal(survives, await after.GetAsync("restarted", Cancellation) is not null);
         Assert.NotEmpty(Directory.GetFileSystemEntries(sample.DataDirectory));
     }
 
     private static async Task<string> Send(HttpClient client, HttpMethod method, string path)
     {
         using var request = new HttpRequestMessage(method, path);
-        using var response = await client.SendAsync(request, Stop);
-        var body = await response.Content.ReadAsStringAsync(Stop);
+        using var response = await client.SendAsync(request, Cancellation);
+        var body = await response.Content.ReadAsStringAsync(Cancellation);
         Assert.True(response.IsSuccessStatusCode, $"{method} {path}: {response.StatusCode} {body}");
         return body;
     }
@@ -133,13 +133,13 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
     /// <summary>Returns the spans that the dashboard has of a trace, each as "resource: span".</summary>
     private static async Task<string[]> Spans(HttpClient dashboard, ActivityTraceId trace)
     {
-        using var response = await dashboard.GetAsync($"/api/telemetry/traces/{trace}", Stop);
+        using var response = await dashboard.GetAsync($"/api/telemetry/traces/{trace}", Cancellation);
         if (response.StatusCode == HttpStatusCode.NotFound)
         {
             return [];
         }
 
-        var json = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(Stop))!;
+        var json = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(Cancellation))!;
         return
         [
             .. from resource in json["data"]!["resourceSpans"]!.AsArray()
@@ -152,8 +152,8 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
 
     private async Task Command(string name, string command, IEnumerable<string> states)
     {
-        var result = await sample.App.ResourceCommands.ExecuteCommandAsync(name, command, Stop);
+        var result = await sample.App.ResourceCommands.ExecuteCommandAsync(name, command, Cancellation);
         Assert.True(result.Success, $"{command} {name}: {result.Message}");
-        await sample.App.ResourceNotifications.WaitForResourceAsync(name, states, Stop).WaitAsync(RunningSample.Timeout, Stop);
+        await sample.App.ResourceNotifications.WaitForResourceAsync(name, states, Cancellation).WaitAsync(RunningSample.Timeout, Cancellation);
     }
 }

@@ -15,7 +15,7 @@ public sealed class ClientTests(ClientTests.Store store) : IClassFixture<ClientT
 {
     private const string Section = "Aspire:Granary:Client";
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task The_client_uses_the_named_connection_string_and_is_healthy()
@@ -25,8 +25,8 @@ public sealed class ClientTests(ClientTests.Store store) : IClassFixture<ClientT
         using var host = builder.Build();
 
         var client = host.Services.GetRequiredService<IGranaryClient>();
-        await client.PutAsync("color", "blue", cancellationToken: Stop);
-        Assert.Equal("blue", (await client.GetAsync("color", Stop))!.Value.ToString());
+        await client.PutAsync("color", "blue", cancellationToken: Cancellation);
+        Assert.Equal("blue", (await client.GetAsync("color", Cancellation))!.Value.ToString());
         Assert.Equal([("granary", HealthStatus.Healthy)], await Health(host));
     }
 
@@ -42,7 +42,7 @@ public sealed class ClientTests(ClientTests.Store store) : IClassFixture<ClientT
         using var host = builder.Build();
 
         Assert.Null(host.Services.GetService<IGranaryClient>());
-        Assert.Null(await host.Services.GetRequiredKeyedService<IGranaryClient>("up").GetAsync("absent", Stop));
+        Assert.Null(await host.Services.GetRequiredKeyedService<IGranaryClient>("up").GetAsync("absent", Cancellation));
         Assert.Equal([("granary_down", HealthStatus.Unhealthy), ("granary_up", HealthStatus.Healthy)], await Health(host));
     }
 
@@ -104,9 +104,9 @@ public sealed class ClientTests(ClientTests.Store store) : IClassFixture<ClientT
             .WithTracing(tracing => tracing.AddProcessor(new SimpleActivityExportProcessor(spans)))
             .WithMetrics(meters => meters.AddReader(new BaseExportingMetricReader(metrics)));
         using var host = builder.Build();
-        await host.StartAsync(Stop);
+        await host.StartAsync(Cancellation);
 
-        await host.Services.GetRequiredService<IGranaryClient>().GetAsync("absent", Stop);
+        await host.Services.GetRequiredService<IGranaryClient>().GetAsync("absent", Cancellation);
         host.Services.GetRequiredService<MeterProvider>().ForceFlush();
         Assert.Equal(
             (disabled != "DisableHealthChecks", disabled != "DisableTracing", disabled != "DisableMetrics"),
@@ -156,7 +156,7 @@ public sealed class ClientTests(ClientTests.Store store) : IClassFixture<ClientT
     }
 
     private static async Task<(string Name, HealthStatus Status)[]> Health(IHost host) =>
-        [.. (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Stop)).Entries.Select(static entry => (entry.Key, entry.Value.Status)).Order()];
+        [.. (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Cancellation)).Entries.Select(static entry => (entry.Key, entry.Value.Status)).Order()];
 
     /// <summary>One server for all tests of the class.</summary>
     public sealed class Store : IAsyncLifetime
@@ -165,7 +165,7 @@ public sealed class ClientTests(ClientTests.Store store) : IClassFixture<ClientT
 
         public string Address => _server!.Address;
 
-        public async ValueTask InitializeAsync() => _server = await Server.Start(Product.Granary, Stop, "--engine=memory");
+        public async ValueTask InitializeAsync() => _server = await Server.Start(Product.Granary, Cancellation, "--engine=memory");
 
         public ValueTask DisposeAsync() => _server?.DisposeAsync() ?? ValueTask.CompletedTask;
     }

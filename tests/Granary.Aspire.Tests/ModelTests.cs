@@ -5,7 +5,7 @@ public sealed class ModelTests
 {
     private readonly IDistributedApplicationBuilder _builder = Builder();
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task An_executable_runs_the_program_on_the_path_in_memory_and_on_loopback()
@@ -53,7 +53,7 @@ public sealed class ModelTests
         await using var app = _builder.Build();
 
         var error = await Assert.ThrowsAsync<DistributedApplicationException>(
-            () => _builder.Eventing.PublishAsync(new BeforeResourceStartedEvent(store.Resource, app.Services), Stop));
+            () => _builder.Eventing.PublishAsync(new BeforeResourceStartedEvent(store.Resource, app.Services), Cancellation));
         Assert.Contains($"{program} {cause}. Install Granary, or pass its path", error.Message, StringComparison.Ordinal);
     }
 
@@ -139,7 +139,7 @@ public sealed class ModelTests
 
         var mount = Assert.Single(store.Resource.Annotations.OfType<ContainerMountAnnotation>());
         Assert.Equal(("state", ContainerMountType.Volume), (mount.Source, mount.Type));
-        var dockerfile = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, "silo-config/container/Dockerfile"), Stop);
+        var dockerfile = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, "silo-config/container/Dockerfile"), Cancellation);
         Assert.Contains($"VOLUME {mount.Target}", dockerfile);
         Assert.Contains($"EXPOSE {store.Resource.PrimaryEndpoint.TargetPort}", dockerfile);
     }
@@ -176,7 +176,7 @@ public sealed class ModelTests
     {
         await using var app = builder.ApplicationBuilder.Build();
         var result = await ExecutionConfigurationBuilder.Create(builder.Resource).WithArgumentsConfig().WithEnvironmentVariablesConfig()
-            .BuildAsync(builder.ApplicationBuilder.ExecutionContext, cancellationToken: Stop).WaitAsync(TimeSpan.FromSeconds(60), Stop);
+            .BuildAsync(builder.ApplicationBuilder.ExecutionContext, cancellationToken: Cancellation).WaitAsync(TimeSpan.FromSeconds(60), Cancellation);
         Assert.Null(result.Exception);
         return result;
     }

@@ -17,14 +17,14 @@ public sealed class RunningSample : IAsyncLifetime
 
     public string DataDirectory => Path.Combine(_directory, "data");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public async ValueTask InitializeAsync()
     {
         var builder = await DistributedApplicationTestingBuilder.CreateAsync<Projects.AspireAppHost>(
             [.. AppHostSettings.Isolated(), $"--program={GranaryProgram.UnderTest}", $"--data-dir={DataDirectory}"],
             static (options, _) => options.DisableDashboard = false,
-            Stop);
+            Cancellation);
         builder.Services.AddLogging(static logging => logging.AddFilter("System.Net.Http", LogLevel.Warning));
         builder.AddGranary("cache", program: GranaryProgram.UnderTest);
         builder.AddGranary("missing", program: Path.Combine(_directory, "granary"));
@@ -34,8 +34,8 @@ public sealed class RunningSample : IAsyncLifetime
             .WithEnvironment("DOTNET_CLI_TELEMETRY_OPTOUT", "1")
             .WithEnvironment("DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE", "true")
             .WithEnvironment("Logging__LogLevel__Default", "Warning");
-        _app = await builder.BuildAsync(Stop);
-        await App.StartAsync(Stop).WaitAsync(Timeout, Stop);
+        _app = await builder.BuildAsync(Cancellation);
+        await App.StartAsync(Cancellation).WaitAsync(Timeout, Cancellation);
         foreach (var name in (string[])["store", "cache", "service", "aspire-dashboard"])
         {
             await Healthy(name);
@@ -44,13 +44,13 @@ public sealed class RunningSample : IAsyncLifetime
 
     /// <summary>Waits until a resource is healthy, and fails as soon as it has exited.</summary>
     public Task<ResourceEvent> Healthy(string name) =>
-        App.ResourceNotifications.WaitForResourceHealthyAsync(name, WaitBehavior.StopOnResourceUnavailable, Stop).WaitAsync(Timeout, Stop);
+        App.ResourceNotifications.WaitForResourceHealthyAsync(name, WaitBehavior.StopOnResourceUnavailable, Cancellation).WaitAsync(Timeout, Cancellation);
 
     /// <summary>Connects to a server through Aspire's proxy.</summary>
     public async Task<GranaryClient> Connect(string name)
     {
         var options = new GranaryClientOptions { CallTimeout = Timeout };
-        options.UseConnectionString((await App.GetConnectionStringAsync(name, Stop))!);
+        options.UseConnectionString((await App.GetConnectionStringAsync(name, Cancellation))!);
         return new GranaryClient(options);
     }
 

@@ -18,7 +18,7 @@ public abstract class BackupTest : SnapshotTest
     protected string[] BackupFlags => [$"--backup-url={Url}", "--backup-interval=200ms"];
 
     protected static async Task<BackupStatusResponse> StatusOf(Server server) =>
-        await new BackupAdmin.BackupAdminClient(server.Channel).BackupStatusAsync(new BackupStatusRequest(), cancellationToken: Stop);
+        await new BackupAdmin.BackupAdminClient(server.Channel).BackupStatusAsync(new BackupStatusRequest(), cancellationToken: Cancellation);
 
     /// <summary>Waits until the backup can restore everything that the server has applied, and returns that revision.</summary>
     protected static async Task<long> BackedUp(Server server)
@@ -26,7 +26,7 @@ public abstract class BackupTest : SnapshotTest
         var status = new BackupStatusResponse();
         try
         {
-            await Eventually.Holds("the backup has caught up", async () => (status = await StatusOf(server)) is { LagSeconds: 0, Revision: > 0 }, Deadline, Stop);
+            await Eventually.Holds("the backup has caught up", async () => (status = await StatusOf(server)) is { LagSeconds: 0, Revision: > 0 }, Deadline, Cancellation);
         }
         catch (TimeoutException exception)
         {
@@ -37,7 +37,7 @@ public abstract class BackupTest : SnapshotTest
     }
 
     protected static Task Logs(Server server, string text) =>
-        Eventually.Holds($"the log has \"{text}\"", () => Task.FromResult(server.Log.Contains(text, StringComparison.Ordinal)), Deadline, Stop);
+        Eventually.Holds($"the log has \"{text}\"", () => Task.FromResult(server.Log.Contains(text, StringComparison.Ordinal)), Deadline, Cancellation);
 
     protected static void MustFail(Tool run, params string[] texts)
     {
@@ -55,11 +55,11 @@ public abstract class BackupTest : SnapshotTest
             try
             {
                 var put = new PutRequest { Key = Bytes($"key/{i % 500}"), Value = Google.Protobuf.ByteString.CopyFrom(System.Security.Cryptography.RandomNumberGenerator.GetBytes(valueBytes)) };
-                await new KV.KVClient(server().Channel).PutAsync(put, deadline: DateTime.UtcNow.AddSeconds(5), cancellationToken: Stop);
+                await new KV.KVClient(server().Channel).PutAsync(put, deadline: DateTime.UtcNow.AddSeconds(5), cancellationToken: Cancellation);
             }
             catch (Exception exception) when (exception is RpcException or ObjectDisposedException)
             {
-                await Task.Delay(20, Stop);
+                await Task.Delay(20, Cancellation);
             }
         }
     }
@@ -68,20 +68,20 @@ public abstract class BackupTest : SnapshotTest
     protected static async Task Advances(Server server, int revisions)
     {
         var goal = (await StatusOf(server)).Header.Revision + revisions;
-        await Eventually.Holds("the writes continue", async () => (await StatusOf(server)).Header.Revision >= goal, Deadline, Stop);
+        await Eventually.Holds("the writes continue", async () => (await StatusOf(server)).Header.Revision >= goal, Deadline, Cancellation);
     }
 
     /// <summary>Runs <c>granary backup</c> on this test's backup.</summary>
-    protected virtual Task<Tool> Backup(string command, params string[] arguments) => Tool.Granary(Stop, ["backup", command, Url, .. arguments]);
+    protected virtual Task<Tool> Backup(string command, params string[] arguments) => Tool.Granary(Cancellation, ["backup", command, Url, .. arguments]);
 
-    protected Task<Server> StartServer(params string[] flags) => Server.Start(Product.Granary, Stop, ["--engine=embedded", .. BackupFlags, .. flags]);
+    protected Task<Server> StartServer(params string[] flags) => Server.Start(Product.Granary, Cancellation, ["--engine=embedded", .. BackupFlags, .. flags]);
 
     /// <summary>Starts a server on a directory that was restored from the backup.</summary>
     protected async Task<Server> Restored(string[] arguments, params string[] flags)
     {
         var server = Server.NotStarted(Product.Granary, ["--engine=embedded", .. flags]);
         MustSucceed(await Backup("restore", ["--data-dir", server.DataDirectory, .. arguments]));
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         return server;
     }
 

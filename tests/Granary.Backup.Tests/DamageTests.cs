@@ -19,18 +19,18 @@ public sealed class DamageTests : BackupTest
     {
         var seed = Seeds.Next();
         var random = new Random(seed);
-        await File.WriteAllTextAsync(PathOf("key"), new string('k', 32), Stop);
+        await File.WriteAllTextAsync(PathOf("key"), new string('k', 32), Cancellation);
         await using var server = await WriteBackup(isEncrypted ? [$"--backup-key-file={PathOf("key")}"] : []);
         using var reader = new BackupReader(BackupUrl.Parse(Url), [BackupKey.Read(PathOf("key"))]);
         var snapshot = Objects().Single(static one => one.IsBase);
         foreach (var (victim, fault) in Objects().Where(one => one.IsBase || one.Index > snapshot.Index).SelectMany(static one => Faults.Select(fault => (one, fault))))
         {
             var (path, what) = (Path.Combine(Folder, victim.Name), $"{victim.Name} {fault}, seed {seed}");
-            var intact = await File.ReadAllBytesAsync(path, Stop);
+            var intact = await File.ReadAllBytesAsync(path, Cancellation);
             Damage(path, intact, fault, random);
 
-            var history = Assert.Single(reader.List(Stop).Histories);
-            var check = HistoryCheck.OfContent(history, reader, static _ => { }, Stop);
+            var history = Assert.Single(reader.List(Cancellation).Histories);
+            var check = HistoryCheck.OfContent(history, reader, static _ => { }, Cancellation);
             var named = Assert.Single(check.Problems).Name.TrimEnd('*');
             Assert.True(victim.Name.StartsWith(named, StringComparison.Ordinal), $"{what}: {check.Problems[0]}");
             Assert.Equal(victim.IsBase ? [] : [victim.RevisionBefore], check.Windows.Select(static window => window.Last.Revision));
@@ -39,7 +39,7 @@ public sealed class DamageTests : BackupTest
             Assert.Contains(named, refusal, StringComparison.Ordinal);
             Assert.Contains(victim.IsBase ? "no usable base" : $"--to-revision {victim.RevisionBefore}", refusal, StringComparison.Ordinal);
             Assert.True(victim.IsBase || Restore(reader, new RestoreTarget(victim.RevisionBefore)).Counts.Revision == victim.RevisionBefore, what);
-            await File.WriteAllBytesAsync(path, intact, Stop);
+            await File.WriteAllBytesAsync(path, intact, Cancellation);
         }
     }
 
@@ -51,14 +51,14 @@ public sealed class DamageTests : BackupTest
         {
             await BackedUp(server);
             await Put(server, "a", "1");
-            await Eventually.Holds("a base has the key", () => Task.FromResult(Objects().Exists(static one => one is { IsBase: true, Revision: 2 })), Deadline, Stop);
-            await server.Stop(Stop);
+            await Eventually.Holds("a base has the key", () => Task.FromResult(Objects().Exists(static one => one is { IsBase: true, Revision: 2 })), Deadline, Cancellation);
+            await server.Stop(Cancellation);
         }
 
         var (newest, manifest) = (Objects().FindLast(static one => one.IsBase)!, Directory.GetFiles(Path.Combine(Directory.GetDirectories(Folder)[0], "manifests")).Single());
         foreach (var path in (string[])[Path.Combine(Folder, newest.Name), manifest])
         {
-            Damage(path, await File.ReadAllBytesAsync(path, Stop), "flipped", new Random(1));
+            Damage(path, await File.ReadAllBytesAsync(path, Cancellation), "flipped", new Random(1));
         }
 
         MustFail(await Backup("verify"), newest.Name, Path.GetFileName(manifest), "The newest restorable point is revision 2");
@@ -75,7 +75,7 @@ public sealed class DamageTests : BackupTest
         await using var server = await WriteBackup([]);
         var lost = Objects().FindLast(static one => one.Revision == 3)!;
         File.Delete(Path.Combine(Folder, lost.Name));
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         await Logs(server, "Objects were lost at the location");
         await BackedUp(server);
 
@@ -95,8 +95,8 @@ public sealed class DamageTests : BackupTest
         }
     }
 
-    private RestoreResult Restore(BackupReader reader, RestoreTarget target) => new BackupRestore(reader, reader.List(Stop).Histories[0], target)
-        .Into(new RocksStoreOptions { Directory = PathOf($"{Guid.NewGuid():N}") }, PathOf("base.db"), static (_, _) => static _ => { }, Stop);
+    private RestoreResult Restore(BackupReader reader, RestoreTarget target) => new BackupRestore(reader, reader.List(Cancellation).Histories[0], target)
+        .Into(new RocksStoreOptions { Directory = PathOf($"{Guid.NewGuid():N}") }, PathOf("base.db"), static (_, _) => static _ => { }, Cancellation);
 
     // Returns the stopped server.
     private async Task<Server> WriteBackup(string[] flags)
@@ -108,7 +108,7 @@ public sealed class DamageTests : BackupTest
             await Put(server, "a", new string('v', i * 300_000));
         }
 
-        await server.Stop(Stop);
+        await server.Stop(Cancellation);
         return server;
     }
 }

@@ -55,11 +55,11 @@ public sealed class EncryptionTests : BackupTest
         MustFail(await Backup("verify", "--key-file", MixedKey, "--require-encryption"), ".db is not encrypted");
         foreach (var (key, bases) in ((string, int)[])[("a", 2), ("b", 3), ("b", 3)])
         {
-            await server.Stop(Stop);
-            await File.WriteAllTextAsync(PathOf(key), new string(key[0], 64), Stop);
+            await server.Stop(Cancellation);
+            await File.WriteAllTextAsync(PathOf(key), new string(key[0], 64), Cancellation);
             server.Flags.Add($"--backup-key-file={PathOf(key)}");
-            await server.StartAgain(Stop);
-            await Eventually.Holds("the key has a base", () => Task.FromResult(Bases() >= bases), Deadline, Stop);
+            await server.StartAgain(Cancellation);
+            await Eventually.Holds("the key has a base", () => Task.FromResult(Bases() >= bases), Deadline, Cancellation);
             await Put(server, key, "1");
             var revision = await BackedUp(server);
             MustSucceed(await Backup("restore", "--key-file", PathOf(key), "--require-encryption", "--output", PathOf($"{revision}.db")));
@@ -76,5 +76,5 @@ public sealed class EncryptionTests : BackupTest
     }
 
     private static Task<Tool> OnMixed(string command, params string[] arguments) =>
-        Tool.Granary(Stop, ["backup", command, Mixed, "--key-file", MixedKey, .. arguments]);
+        Tool.Granary(Cancellation, ["backup", command, Mixed, "--key-file", MixedKey, .. arguments]);
 }

@@ -17,9 +17,9 @@ public sealed class FaultTests : BackupTest
         for (var kill = 0; kill < Tier.Count(2, 10); kill++)
         {
             await Advances(server, random.Next(1, 1000));
-            await server.Kill(Stop);
+            await server.Kill(Cancellation);
             Assert.Single(WindowsOf(Assert.Single(await Verified())));
-            await server.StartAgain(Stop);
+            await server.StartAgain(Cancellation);
         }
 
         await writing.CancelAsync();
@@ -33,33 +33,33 @@ public sealed class FaultTests : BackupTest
     [InlineData(ClusterEngine.Postgres)]
     public async Task The_next_leader_continues_without_a_gap(ClusterEngine engine)
     {
-        await using var group = await MemberGroup.Start(Product.Granary, engine, 3, Stop);
+        await using var group = await MemberGroup.Start(Product.Granary, engine, 3, Cancellation);
         foreach (var member in group.Servers)
         {
             // With a long interval, each leader dies with many records that only its followers have.
-            await member.Stop(Stop);
+            await member.Stop(Cancellation);
             Array.ForEach([.. BackupFlags, "--backup-interval=4s"], member.Flags.Add);
-            await group.Mend(Stop);
+            await group.Mend(Cancellation);
         }
 
-        await BackedUp(await group.AwaitLeader(Deadline, Stop));
+        await BackedUp(await group.AwaitLeader(Deadline, Cancellation));
         using var writing = new CancellationTokenSource();
         var writers = Task.WhenAll(group.Servers.Select(member => KeepWriting(() => member, 100, writing.Token)));
         var random = new Random(Seeds.Next());
         for (var kill = 0; kill < Tier.Count(2, 4); kill++)
         {
-            var leader = await group.AwaitLeader(Deadline, Stop);
+            var leader = await group.AwaitLeader(Deadline, Cancellation);
             await Advances(leader, random.Next(1, 600));
-            await leader.Kill(Stop);
-            var next = await group.AwaitLeader(Deadline, Stop);
+            await leader.Kill(Cancellation);
+            var next = await group.AwaitLeader(Deadline, Cancellation);
             var revision = (await StatusOf(next)).Header.Revision;
-            await Eventually.Holds("the next leader has continued the backup", async () => (await StatusOf(next)).Revision >= revision, Deadline, Stop);
-            await group.Mend(Stop);
+            await Eventually.Holds("the next leader has continued the backup", async () => (await StatusOf(next)).Revision >= revision, Deadline, Cancellation);
+            await group.Mend(Cancellation);
         }
 
         await writing.CancelAsync();
         await writers;
-        await MustRestoreWithoutGap(await group.AwaitLeader(Deadline, Stop));
+        await MustRestoreWithoutGap(await group.AwaitLeader(Deadline, Cancellation));
         await Task.WhenAll(group.Servers.Select(BackedUp));
     }
 
@@ -76,8 +76,8 @@ public sealed class FaultTests : BackupTest
             await Put(server, "a", new string('v', 300_000));
         }
 
-        await Eventually.Holds("the status reports the failure", async () => await StatusOf(server) is { Errors.Count: > 0, LagSeconds: > 0.2, Revision: 2 }, Deadline, Stop);
-        var status = await Tool.Granary(Stop, "status", "--endpoints", server.Endpoint);
+        await Eventually.Holds("the status reports the failure", async () => await StatusOf(server) is { Errors.Count: > 0, LagSeconds: > 0.2, Revision: 2 }, Deadline, Cancellation);
+        var status = await Tool.Granary(Cancellation, "status", "--endpoints", server.Endpoint);
         MustSucceed(status);
         Assert.Contains("has disappeared", status.Output, StringComparison.Ordinal);
         MustFail(await Backup("recover", "--prefix", "a", "--to-time", "0s", "--endpoints", server.Endpoint), "the backup lacks the writes of the last");
@@ -88,7 +88,7 @@ public sealed class FaultTests : BackupTest
         Assert.Equal([(1, 2), (12, 12)], WindowsOf(Assert.Single(await Verified())));
         MustFail(await Backup("restore", "--data-dir", PathOf("new"), "--to-revision", "7"), "before it is revision 2 ", "the next is revision 12 ");
         using var http = new HttpClient();
-        Assert.Contains("\ngranary_backup_gaps_total 1", await http.GetStringAsync($"{server.Address}/metrics", Stop), StringComparison.Ordinal);
+        Assert.Contains("\ngranary_backup_gaps_total 1", await http.GetStringAsync($"{server.Address}/metrics", Cancellation), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -98,11 +98,11 @@ public sealed class FaultTests : BackupTest
         await using var original = await StartServer();
         await BackedUp(original);
         await Put(original, "shared", "1");
-        await original.Stop(Stop);
+        await original.Stop(Cancellation);
         await using var copy = Server.NotStarted(Product.Granary, ["--engine=embedded", .. BackupFlags]);
-        MustSucceed(await Tool.End(Tool.Start("cp", ["-a", original.DataDirectory, copy.DataDirectory]), Stop));
+        MustSucceed(await Tool.End(Tool.Start("cp", ["-a", original.DataDirectory, copy.DataDirectory]), Cancellation));
         await using var restored = await Restored([], BackupFlags);
-        await Task.WhenAll(original.StartAgain(Stop), copy.StartAgain(Stop));
+        await Task.WhenAll(original.StartAgain(Cancellation), copy.StartAgain(Cancellation));
 
         // All three write different values at the same revisions.
         Server[] servers = [original, copy, restored];
@@ -137,10 +137,10 @@ public sealed class FaultTests : BackupTest
         var first = Objects().Find(static one => one.IsBase)!;
         using var writing = new CancellationTokenSource();
         var writer = KeepWriting(() => server, 100, writing.Token);
-        await Eventually.Holds("old objects are deleted", () => Task.FromResult(Objects()[0].Time > first.Time.AddSeconds(2)), Deadline, Stop);
+        await Eventually.Holds("old objects are deleted", () => Task.FromResult(Objects()[0].Time > first.Time.AddSeconds(2)), Deadline, Cancellation);
         await writing.CancelAsync();
         await writer;
-        await server.Stop(Stop);
+        await server.Stop(Cancellation);
         var stopped = DateTimeOffset.UtcNow;
 
         var window = Assert.Single(Assert.Single(await Verified()).GetProperty("windows").EnumerateArray());
@@ -156,7 +156,7 @@ public sealed class FaultTests : BackupTest
     public async Task A_server_refuses_settings_that_would_not_protect_its_data(string flag, string reason)
     {
         await using var server = Server.NotStarted(Product.Granary, [.. BackupFlags, flag.Replace("FOLDER", Folder, StringComparison.Ordinal)]);
-        Assert.Contains(reason, (await server.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
+        Assert.Contains(reason, (await server.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
     }
 
     private static (long From, long To)[] WindowsOf(JsonElement history) =>

@@ -45,12 +45,12 @@ public sealed class ModelTests : BackupTest
 
         await BackedUp(server);
         using var reader = new BackupReader(BackupUrl.Parse(Url), []);
-        var history = Assert.Single(reader.List(Stop).Histories);
+        var history = Assert.Single(reader.List(Cancellation).Histories);
         Assert.Single(history.Windows);
         foreach (var (revision, keys) in _keys)
         {
             var store = new RocksStoreOptions { Directory = PathOf($"store-{revision}") };
-            new BackupRestore(reader, history, new RestoreTarget(revision)).Into(store, PathOf("base.db"), static (_, _) => static _ => { }, Stop);
+            new BackupRestore(reader, history, new RestoreTarget(revision)).Into(store, PathOf("base.db"), static (_, _) => static _ => { }, Cancellation);
             using (var replica = new Replica(new RocksStore(store)))
             {
                 using var view = replica.View();
@@ -69,8 +69,8 @@ public sealed class ModelTests : BackupTest
         await BackedUp(server);
         await using var restored = await Restored([]);
         await MustBeAlike(server, restored, _compacted);
-        await restored.Stop(Stop);
-        MustSucceed(await Tool.Granary(Stop, "check", restored.DataDirectory));
+        await restored.Stop(Cancellation);
+        MustSucceed(await Tool.Granary(Cancellation, "check", restored.DataDirectory));
     }
 
     private static string Describe(IEnumerable<long> leases, IEnumerable<string> users, long compacted, long quota) =>
@@ -96,7 +96,7 @@ public sealed class ModelTests : BackupTest
         var deletion = new DeleteRangeRequest { Key = Bytes($"key/{random.Next(40):D2}x"), RangeEnd = Bytes($"key/{random.Next(40):D2}y") };
         var txn = new TxnRequest { Success = { random.Next(6) == 0 ? new RequestOp { RequestDeleteRange = deletion } : new RequestOp { RequestPut = put } } };
         txn.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = Bytes($"other/{random.Next(9)}"), Value = key } });
-        await kv.TxnAsync(txn, cancellationToken: Stop);
+        await kv.TxnAsync(txn, cancellationToken: Cancellation);
     }
 
     private async Task Administer(Server server, Random random, int step)
@@ -107,30 +107,30 @@ public sealed class ModelTests : BackupTest
         switch (step < 8 ? step : random.Next(8))
         {
             case 0 or 1:
-                _leases.Add((await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = step + 1, TTL = 5000 }, cancellationToken: Stop)).ID);
+                _leases.Add((await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = step + 1, TTL = 5000 }, cancellationToken: Cancellation)).ID);
                 break;
             case 2 when _users.Count > 2:
-                await auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = _users.Min }, cancellationToken: Stop);
+                await auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = _users.Min }, cancellationToken: Cancellation);
                 _users.Remove(_users.Min!);
                 break;
             case 2:
-                await auth.UserAddAsync(new AuthUserAddRequest { Name = $"user{step}", Password = "secret" }, cancellationToken: Stop);
+                await auth.UserAddAsync(new AuthUserAddRequest { Name = $"user{step}", Password = "secret" }, cancellationToken: Cancellation);
                 _users.Add($"user{step}");
                 break;
             case 3:
                 var revision = (await StatusOf(server)).Header.Revision;
-                await kv.CompactAsync(new CompactionRequest { Revision = _compacted = random.NextInt64(Math.Max(_compacted, 0) + 1, revision + 1) }, cancellationToken: Stop);
+                await kv.CompactAsync(new CompactionRequest { Revision = _compacted = random.NextInt64(Math.Max(_compacted, 0) + 1, revision + 1) }, cancellationToken: Cancellation);
                 break;
             case 4:
                 var limit = new Limit { Prefix = Bytes("key/"), MaxKeys = _quota = 1000 + step };
-                await new KeyspaceAdmin.KeyspaceAdminClient(server.Channel).LimitSetAsync(new LimitSetRequest { Limit = limit }, cancellationToken: Stop);
-                await new KeyspaceAdmin.KeyspaceAdminClient(server.Channel).RangeSplitAsync(new RangeSplitRequest { Key = Bytes($"key/{step}") }, cancellationToken: Stop);
+                await new KeyspaceAdmin.KeyspaceAdminClient(server.Channel).LimitSetAsync(new LimitSetRequest { Limit = limit }, cancellationToken: Cancellation);
+                await new KeyspaceAdmin.KeyspaceAdminClient(server.Channel).RangeSplitAsync(new RangeSplitRequest { Key = Bytes($"key/{step}") }, cancellationToken: Cancellation);
                 break;
             case 5 or 6 when step < 8 || (step % 4 == 0 && step < 60):
                 await FillOrDeleteLargePrefix(kv, lease: step > 8 && _leases.Count > 0 ? _leases.Min : 0);
                 break;
             case 7 when _leases.Count > 0:
-                await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = _leases.Min }, cancellationToken: Stop);
+                await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = _leases.Min }, cancellationToken: Cancellation);
                 _leases.Remove(_leases.Min);
                 break;
         }
@@ -140,13 +140,13 @@ public sealed class ModelTests : BackupTest
     {
         if (_hasLargePrefix)
         {
-            await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("large/"), RangeEnd = Bytes("large0") }, cancellationToken: Stop);
+            await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("large/"), RangeEnd = Bytes("large0") }, cancellationToken: Cancellation);
         }
 
         foreach (var part in Enumerable.Range(0, _hasLargePrefix ? 0 : BulkDeletionKeys).Chunk(1000))
         {
             var puts = part.Select(number => new RequestOp { RequestPut = new PutRequest { Key = Bytes($"large/{number}"), Lease = lease } });
-            await kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Stop);
+            await kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Cancellation);
         }
 
         _hasLargePrefix = !_hasLargePrefix;

@@ -16,7 +16,7 @@ public sealed class RestoreTests : BackupTest
     public async Task The_manuals_accident_is_undone_by_its_commands()
     {
         await using var server = await StartServer();
-        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs/operations/backup.md"), Stop);
+        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs/operations/backup.md"), Cancellation);
         var section = page.Split("\n## ").Single(static part => part.StartsWith("Undo an accident", StringComparison.Ordinal));
         var steps = section.Split("```console\n").Skip(1).SelectMany(static block => ("\n" + block.Split("```")[0]).Split("\n$ ").Skip(1)).ToList();
         Assert.True(steps.Count >= 6);
@@ -24,8 +24,8 @@ public sealed class RestoreTests : BackupTest
         {
             await BackedUp(server);
             var words = lines[0].Replace("file:///mnt/backups/granary", Url, StringComparison.Ordinal).Split(' ');
-            var run = words[0] == "etcdctl" ? await Tool.Etcdctl(server, Stop, words[1..])
-                : await Tool.End(Tool.StartGranary([("ETCDCTL_ENDPOINTS", server.Endpoint)], words[1..]), Stop);
+            var run = words[0] == "etcdctl" ? await Tool.Etcdctl(server, Cancellation, words[1..])
+                : await Tool.End(Tool.StartGranary([("ETCDCTL_ENDPOINTS", server.Endpoint)], words[1..]), Cancellation);
             MustSucceed(run);
             var printed = words.Contains("changes") ? run.All : run.Error + run.Output;
             Assert.Equal(WithoutTimes(string.Join('\n', lines[1..])), WithoutTimes(printed.TrimEnd()));
@@ -42,7 +42,7 @@ public sealed class RestoreTests : BackupTest
         await BackedUp(server);
         await Put(server, "a", "before");
         var between = DateTimeOffset.UtcNow.AddMilliseconds(1);
-        await Eventually.Holds("the clock has advanced", () => Task.FromResult(DateTimeOffset.UtcNow > between.AddMilliseconds(2)), Deadline, Stop);
+        await Eventually.Holds("the clock has advanced", () => Task.FromResult(DateTimeOffset.UtcNow > between.AddMilliseconds(2)), Deadline, Cancellation);
         await Put(server, "a", "after");
         await BackedUp(server);
 
@@ -64,9 +64,9 @@ public sealed class RestoreTests : BackupTest
     public async Task Etcd_restores_a_base_as_it_is_and_any_revision_from_the_output()
     {
         await using var server = await StartServer("--backup-base-interval=1s");
-        var compacted = await Workload.Fill(server, 2000, seed: 1, Stop);
+        var compacted = await Workload.Fill(server, 2000, seed: 1, Cancellation);
         var revision = await BackedUp(server);
-        await Eventually.Holds("a base has the last revision", () => Task.FromResult(Objects().Exists(one => one.IsBase && one.Revision == revision)), Deadline, Stop);
+        await Eventually.Holds("a base has the last revision", () => Task.FromResult(Objects().Exists(one => one.IsBase && one.Revision == revision)), Deadline, Cancellation);
         await using var fromBase = await EtcdOf(Path.Combine(Folder, Objects().FindLast(static one => one.IsBase)!.Name));
         await MustBeAlike(server, fromBase, compacted);
 
@@ -85,17 +85,17 @@ public sealed class RestoreTests : BackupTest
         await BackedUp(server);
         foreach (var command in (string[])["user add root:pw", "user add ann:pw", "user grant-role root root", "auth enable"])
         {
-            MustSucceed(await Tool.Etcdctl(server, Stop, command.Split(' ')));
+            MustSucceed(await Tool.Etcdctl(server, Cancellation, command.Split(' ')));
         }
 
-        Assert.Contains(Url, (await Tool.Granary(Stop, "status", "--endpoints", server.Endpoint, "--user", "root:pw")).Output, StringComparison.Ordinal);
-        var status = JsonDocument.Parse((await Tool.Granary(Stop, "status", "--json", "--endpoints", server.Endpoint, "--user", "ann:pw")).Output).RootElement;
+        Assert.Contains(Url, (await Tool.Granary(Cancellation, "status", "--endpoints", server.Endpoint, "--user", "root:pw")).Output, StringComparison.Ordinal);
+        var status = JsonDocument.Parse((await Tool.Granary(Cancellation, "status", "--json", "--endpoints", server.Endpoint, "--user", "ann:pw")).Output).RootElement;
         Assert.Equal("", status.GetProperty("backup").GetProperty("url").GetString());
-        await server.Stop(Stop);
+        await server.Stop(Cancellation);
 
         await using var secured = await Restored([]);
-        Assert.NotEqual(0, (await Tool.Etcdctl(secured, Stop, "put", "a", "1")).ExitCode);
-        MustSucceed(await Tool.Etcdctl(secured, Stop, "--user", "root:pw", "put", "a", "1"));
+        Assert.NotEqual(0, (await Tool.Etcdctl(secured, Cancellation, "put", "a", "1")).ExitCode);
+        MustSucceed(await Tool.Etcdctl(secured, Cancellation, "--user", "root:pw", "put", "a", "1"));
         await using var open = await Restored(["--auth-disabled"]);
         await Put(open, "a", "1");
     }
@@ -109,14 +109,14 @@ public sealed class RestoreTests : BackupTest
         var leases = new Lease.LeaseClient(server.Channel);
         foreach (var id in (long[])[1, 2])
         {
-            await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 5000 }, cancellationToken: Stop);
+            await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 5000 }, cancellationToken: Cancellation);
             await Put(server, $"app/lease{id}", "held", id);
         }
 
         await Task.WhenAll(Enumerable.Range(0, 250).Select(number => Put(server, $"app/{number}", "old")));
         var (revision, before) = (await BackedUp(server), await Contents(server));
-        MustSucceed(await Tool.Etcdctl(server, Stop, "del", "--prefix", "app/"));
-        await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 }, cancellationToken: Stop);
+        MustSucceed(await Tool.Etcdctl(server, Cancellation, "del", "--prefix", "app/"));
+        await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 }, cancellationToken: Cancellation);
         await Task.WhenAll(Put(server, "app/0", "changed"), Put(server, "app/new", "new"), Put(server, "outside", "new"));
         string[] recover = ["--prefix", "app/", "--to-revision", $"{revision}", "--endpoints", server.Endpoint, "--work-dir", PathOf("work"), "--yes"];
 
@@ -128,7 +128,7 @@ public sealed class RestoreTests : BackupTest
         Assert.Equal(1, (await All(server)).Kvs.Single(static kv => kv.Key.ToStringUtf8() == "app/lease1").Lease);
         Assert.Empty(Directory.GetFileSystemEntries(PathOf("work")));
 
-        await using var other = await Server.Start(Product.Granary, Stop);
+        await using var other = await Server.Start(Product.Granary, Cancellation);
         MustFail(await Backup("recover", "--prefix", "app/", "--to-revision", "2", "--endpoints", other.Endpoint, "--yes"), "has no history of the cluster");
     }
 
@@ -137,17 +137,17 @@ public sealed class RestoreTests : BackupTest
     public async Task With_a_key_no_object_reveals_data_and_a_point_needs_the_key_of_its_time()
     {
         var (first, second) = (PathOf("first.key"), PathOf("second.key"));
-        await File.WriteAllTextAsync(first, new string('a', 64), Stop);
-        await File.WriteAllTextAsync(second, new string('b', 64), Stop);
+        await File.WriteAllTextAsync(first, new string('a', 64), Cancellation);
+        await File.WriteAllTextAsync(second, new string('b', 64), Cancellation);
         await using var server = await StartServer($"--backup-key-file={first}", "--backup-base-interval=200ms");
         await Put(server, "confidential", "confidential");
-        await Eventually.Holds("a base has the key", () => Task.FromResult(Objects().Exists(static one => one is { IsBase: true, Revision: 2 })), Deadline, Stop);
-        await server.Stop(Stop);
+        await Eventually.Holds("a base has the key", () => Task.FromResult(Objects().Exists(static one => one is { IsBase: true, Revision: 2 })), Deadline, Cancellation);
+        await server.Stop(Cancellation);
         server.Flags.Add($"--backup-key-file={second}");
         server.Flags.Add("--backup-base-interval=24h");
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         await Put(server, "confidential", "still confidential");
-        await server.Stop(Stop);
+        await server.Stop(Cancellation);
 
         Assert.All(Directory.GetFiles(Folder, "*", SearchOption.AllDirectories), static file => Assert.Equal(-1, File.ReadAllBytes(file).AsSpan().IndexOf("confidential"u8)));
         MustFail(await Backup("verify"), "is encrypted: pass");
@@ -162,7 +162,7 @@ public sealed class RestoreTests : BackupTest
     {
         await using var original = await StartServer();
         await BackedUp(original);
-        var compacted = await Workload.Fill(original, 1000, seed: 2, Stop);
+        var compacted = await Workload.Fill(original, 1000, seed: 2, Cancellation);
         var revision = await BackedUp(original);
         await using var first = Server.NotStarted(Product.Granary, "--engine=raft");
         await using var second = Server.NotStarted(Product.Granary, "--engine=raft");
@@ -178,7 +178,7 @@ public sealed class RestoreTests : BackupTest
             Array.ForEach([.. identity, $"--listen-peer-urls={member.PeerAddress}", "--election-timeout=5000"], member.Flags.Add);
         }
 
-        await Task.WhenAll(first.StartAgain(Stop), second.StartAgain(Stop));
+        await Task.WhenAll(first.StartAgain(Cancellation), second.StartAgain(Cancellation));
         await MustBeAlike(original, second, compacted);
         Assert.Equal(revision + 1, (await Put(first, "next", "")).Header.Revision);
     }
@@ -197,11 +197,11 @@ public sealed class RestoreTests : BackupTest
 
         var recovery = Tool.StartGranary(
             "backup", "recover", Url, "--prefix=app/", "--to-revision=2", "--yes", "--endpoints", server.Endpoint);
-        Assert.Contains("not in the backup yet; waiting", await recovery.StandardError.ReadLineAsync(Stop), StringComparison.Ordinal);
+        Assert.Contains("not in the backup yet; waiting", await recovery.StandardError.ReadLineAsync(Cancellation), StringComparison.Ordinal);
 
         // A quarter of the buffer starts an upload.
         await Put(server, "filler", new string('v', 400_000));
-        MustSucceed(await Tool.End(recovery, Stop));
+        MustSucceed(await Tool.End(recovery, Cancellation));
         Assert.Equal("app/a=good", (await Contents(server))[0]);
     }
 
@@ -210,7 +210,7 @@ public sealed class RestoreTests : BackupTest
     public async Task A_backup_of_format_1_is_restored()
     {
         var fixture = Path.GetRelativePath(".", Path.Combine(Repository.Root, "tests/Granary.Backup.Tests/Format1"));
-        var run = await Tool.Granary(Stop, "backup", "restore", fixture, "--key-file", Path.Combine(fixture, "test-key.txt"), "--data-dir", PathOf("data"));
+        var run = await Tool.Granary(Cancellation, "backup", "restore", fixture, "--key-file", Path.Combine(fixture, "test-key.txt"), "--data-dir", PathOf("data"));
         MustSucceed(run);
         using var replica = new Replica(new RocksStore(new RocksStoreOptions { Directory = PathOf("data/store") }));
         using var view = replica.View();

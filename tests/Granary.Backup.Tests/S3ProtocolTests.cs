@@ -15,7 +15,7 @@ public sealed class S3ProtocolTests : BackupTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_response_that_stalls_in_its_body_is_retried()
     {
-        await File.WriteAllTextAsync(PathOf("token"), "identity", Stop);
+        await File.WriteAllTextAsync(PathOf("token"), "identity", Cancellation);
         var role = new ScriptedS3.Response($"""
             <AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>
             <AccessKeyId>A</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>
@@ -55,7 +55,7 @@ public sealed class S3ProtocolTests : BackupTest
         await using var server = Server.NotStarted(
             Product.Granary, "--engine=embedded", $"--backup-url=s3://bucket?endpoint={s3.Endpoint}", "--backup-base-interval=1s");
         Array.ForEach(S3Server.Variables, variable => server.Variables[variable.Name] = variable.Value);
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         await Task.WhenAll(Enumerable.Range(0, 6).Select(key => Put(server, $"{key}", new string('v', 1 << 20))));
         await Logs(server, "new base snapshot at revision 7,");
 
@@ -97,7 +97,7 @@ public sealed class S3ProtocolTests : BackupTest
         var listing = $"<ListBucketResult><Contents><Key>{Name}</Key><Size>{body.Length}</Size></Contents></ListBucketResult>";
         await using var s3 = new ScriptedS3(request => new(request.Has(Name) ? body : listing));
         var verification = Tool.StartGranary(S3Server.Variables, ["backup", "verify", $"s3://bucket?endpoint={s3.Endpoint}"]);
-        MustSucceed(await Tool.End(verification, Stop));
+        MustSucceed(await Tool.End(verification, Cancellation));
     }
 
     [Theory]
@@ -115,7 +115,7 @@ public sealed class S3ProtocolTests : BackupTest
 
     private static async Task<Tool> List(string endpoint, params (string, string)[] variables)
     {
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         deadline.CancelAfter(Deadline);
         string[] command = ["backup", "list", $"s3://bucket?endpoint={endpoint}"];
         var process = Tool.StartGranary([.. S3Server.Variables, ("AWS_ENDPOINT_URL", endpoint), .. variables], command);

@@ -17,7 +17,7 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _s3 = await S3Server.Start(Stop);
+        _s3 = await S3Server.Start(Cancellation);
         _wire = TcpProxy.To(_s3.Port);
     }
 
@@ -35,7 +35,7 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         for (var number = 0; number < 1100; number++)
         {
-            await _s3.Put(http, $"{Prefix}/0/{number}", [1], Stop);
+            await _s3.Put(http, $"{Prefix}/0/{number}", [1], Cancellation);
         }
 
         await using var server = await StartOnS3("--backup-base-interval=2s", "--backup-retention=4s");
@@ -52,8 +52,8 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
             await Advances(server, random.Next(100, 250));
             if (round % 4 == 3)
             {
-                await server.Kill(Stop);
-                await server.StartAgain(Stop);
+                await server.Kill(Cancellation);
+                await server.StartAgain(Cancellation);
             }
         }
 
@@ -69,11 +69,11 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
         await using var restored = Server.NotStarted(Product.Granary, "--engine=embedded");
         var restore = Backup("restore", "--data-dir", restored.DataDirectory);
         var download = Path.Combine(restored.DataDirectory + ".unfinished", "snapshot.db");
-        await Eventually.Holds("the download has started", () => Task.FromResult(restore.IsCompleted || new FileInfo(download) is { Exists: true, Length: > 0 }), Deadline, Stop);
+        await Eventually.Holds("the download has started", () => Task.FromResult(restore.IsCompleted || new FileInfo(download) is { Exists: true, Length: > 0 }), Deadline, Cancellation);
         _wire.Set(TcpProxy.Wire.Cut);
         _wire.Set(TcpProxy.Wire.Whole);
         MustSucceed(await restore);
-        await restored.StartAgain(Stop);
+        await restored.StartAgain(Cancellation);
         MustEqual((await All(server)).Kvs, (await All(restored)).Kvs, "key-values");
     }
 
@@ -81,7 +81,7 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
     public async Task Failures_name_their_remedy_and_no_credential()
     {
         MustFail(await Backup("list"), "holds no backup");
-        MustFail(await Tool.End(Tool.StartGranary(_variables, ["backup", "list", S3Url.Replace(S3Server.Bucket, "absent", StringComparison.Ordinal)]), Stop), "does not exist: create it");
+        MustFail(await Tool.End(Tool.StartGranary(_variables, ["backup", "list", S3Url.Replace(S3Server.Bucket, "absent", StringComparison.Ordinal)]), Cancellation), "does not exist: create it");
         _variables = [.. S3Server.Variables, ("AWS_ACCESS_KEY_ID", ""), ("AWS_SECRET_ACCESS_KEY", "")];
         MustFail(await Backup("list"), "no usable AWS credentials");
 
@@ -91,16 +91,16 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
         await Put(server, "a", "1");
         var said = server.Log + await StatusOf(server) + (await Backup("list")).All;
         Assert.All((string[])[S3Server.AccessKey, "wrong-secret"], secret => Assert.DoesNotContain(secret, said, StringComparison.Ordinal));
-        Assert.Equal(0, await server.Stop(Stop));
+        Assert.Equal(0, await server.Stop(Cancellation));
     }
 
-    protected override Task<Tool> Backup(string command, params string[] arguments) => Tool.End(Tool.StartGranary(_variables, ["backup", command, S3Url, .. arguments]), Stop);
+    protected override Task<Tool> Backup(string command, params string[] arguments) => Tool.End(Tool.StartGranary(_variables, ["backup", command, S3Url, .. arguments]), Cancellation);
 
     private async Task<Server> StartOnS3(params string[] flags)
     {
         var server = Server.NotStarted(Product.Granary, ["--engine=embedded", .. BackupFlags, $"--backup-url={S3Url}", .. flags]);
         Array.ForEach(_variables, variable => server.Variables[variable.Name] = variable.Value);
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         return server;
     }
 }

@@ -13,17 +13,17 @@ public sealed class WebIdentityTests : BackupTest
         var endpoint = $"http://127.0.0.1:{LoopbackPorts.Take()}/";
         using var listener = new HttpListener { Prefixes = { endpoint } };
         listener.Start();
-        await File.WriteAllTextAsync(PathOf("token"), "the-web-identity", Stop);
+        await File.WriteAllTextAsync(PathOf("token"), "the-web-identity", Cancellation);
         (string, string)[] variables =
         [
             .. S3Server.Variables, ("AWS_ACCESS_KEY_ID", ""), ("AWS_SECRET_ACCESS_KEY", ""), ("AWS_WEB_IDENTITY_TOKEN_FILE", PathOf("token")),
             ("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/granary"), ("AWS_ENDPOINT_URL", endpoint),
         ];
-        var listing = Tool.End(Tool.StartGranary(variables, ["backup", "list", "s3://bucket/empty"]), Stop);
+        var listing = Tool.End(Tool.StartGranary(variables, ["backup", "list", "s3://bucket/empty"]), Cancellation);
 
         var exchange = await Next();
         using var body = new StreamReader(exchange.Request.InputStream);
-        Assert.Contains("WebIdentityToken=the-web-identity", await body.ReadToEndAsync(Stop), StringComparison.Ordinal);
+        Assert.Contains("WebIdentityToken=the-web-identity", await body.ReadToEndAsync(Cancellation), StringComparison.Ordinal);
         Respond(exchange, $"""
             <AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>
             <AccessKeyId>TEMPORARY</AccessKeyId><SecretAccessKey>secret</SecretAccessKey><SessionToken>session</SessionToken><Expiration>{DateTime.UtcNow.AddHours(1):O}</Expiration>

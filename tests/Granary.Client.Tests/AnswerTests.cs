@@ -18,7 +18,7 @@ public sealed class AnswerTests : IAsyncLifetime
     private Func<HttpContext, Task> _answer = null!;
     private string _address = "";
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public async ValueTask InitializeAsync()
     {
@@ -49,16 +49,16 @@ public sealed class AnswerTests : IAsyncLifetime
     [InlineData(307, StatusCode.Unknown)]
     [InlineData(200, StatusCode.Unknown)]
     [InlineData(503, StatusCode.Unavailable)]
-    public async Task What_is_not_gRPC_is_told_by_its_status(int http, StatusCode status)
+    public async Task A_response_that_is_not_gRPC_is_reported_by_its_status(int http, StatusCode status)
     {
         _answer = context =>
         {
             context.Response.StatusCode = http;
             context.Response.ContentType = "text/html";
             context.Response.Headers.Location = "/elsewhere";
-            return context.Response.WriteAsync("<h1>no</h1>", Stop);
+            return context.Response.WriteAsync("<h1>no</h1>", Cancellation);
         };
-        var failed = await Assert.ThrowsAsync<GranaryException>(() => _client.PutAsync("a", "b", cancellationToken: Stop));
+        var failed = await Assert.ThrowsAsync<GranaryException>(() => _client.PutAsync("a", "b", cancellationToken: Cancellation));
         Assert.Equal(status, failed.StatusCode);
         Assert.Contains($"{http}", failed.Message, StringComparison.Ordinal);
     }
@@ -76,7 +76,7 @@ public sealed class AnswerTests : IAsyncLifetime
             context.Response.Headers["grpc-message"] = sent;
             return Task.CompletedTask;
         };
-        var failed = await Assert.ThrowsAsync<GranaryException>(() => _client.PutAsync("a", "b", cancellationToken: Stop));
+        var failed = await Assert.ThrowsAsync<GranaryException>(() => _client.PutAsync("a", "b", cancellationToken: Cancellation));
         Assert.Equal((StatusCode.FailedPrecondition, said, false), (failed.StatusCode, failed.Message, failed.MayHaveHappened));
     }
 
@@ -90,10 +90,10 @@ public sealed class AnswerTests : IAsyncLifetime
     [InlineData("0000000000", null)]
     [InlineData("0000000000", "none")]
     [InlineData("", "0")]
-    public async Task What_cannot_be_read_leaves_open_whether_a_write_has_happened(string body, string? status)
+    public async Task An_unreadable_response_leaves_the_outcome_of_a_write_unknown(string body, string? status)
     {
         _answer = context => Answer(context, Convert.FromHexString(body), status);
-        var failed = await Assert.ThrowsAsync<GranaryException>(() => _client.PutAsync("a", "b", cancellationToken: Stop));
+        var failed = await Assert.ThrowsAsync<GranaryException>(() => _client.PutAsync("a", "b", cancellationToken: Cancellation));
         Assert.True(failed.MayHaveHappened, $"{failed.StatusCode}: {failed.Message}");
     }
 
@@ -105,7 +105,7 @@ public sealed class AnswerTests : IAsyncLifetime
         var calls = 0;
         var complete = Framed(new RangeResponse { Header = new ResponseHeader() });
         _answer = context => ++calls == 1 ? Answer(context, Convert.FromHexString(body), status) : Answer(context, complete, "0");
-        Assert.Null(await _client.GetAsync("a", Stop));
+        Assert.Null(await _client.GetAsync("a", Cancellation));
         Assert.Equal(2, calls);
     }
 
@@ -116,31 +116,31 @@ public sealed class AnswerTests : IAsyncLifetime
     [InlineData(1020)]
     [InlineData(8_000)]
     [InlineData(20_000_000)]
-    public async Task An_answer_of_any_length_is_read_however_it_comes(int length)
+    public async Task A_response_of_any_length_is_read_however_it_is_chunked(int length)
     {
         var response = new RangeResponse { Header = new ResponseHeader { Revision = 7 }, Count = 1 };
         response.Kvs.Add(new Protos.KeyValue { Key = ByteString.CopyFromUtf8("a"), Value = UnsafeByteOperations.UnsafeWrap(new byte[length]) });
         foreach (var piece in new[] { 1_000_000, 1021, int.MaxValue })
         {
             _answer = context => Answer(context, Framed(response), "0", piece);
-            Assert.Equal(length, (await _client.GetAsync("a", Stop))!.Value.Length);
+            Assert.Equal(length, (await _client.GetAsync("a", Cancellation))!.Value.Length);
         }
     }
 
     [Fact]
-    public async Task A_call_without_an_answer_ends_in_time_and_one_that_is_given_up_at_once()
+    public async Task A_call_without_a_response_times_out_and_a_canceled_one_ends_immediately()
     {
         _answer = static context => Task.Delay(Timeout.Infinite, context.RequestAborted);
         await using var hasty = Client(TimeSpan.FromSeconds(5));
-        var failed = await Assert.ThrowsAsync<GranaryException>(() => hasty.PutAsync("a", "b", cancellationToken: Stop));
+        var failed = await Assert.ThrowsAsync<GranaryException>(() => hasty.PutAsync("a", "b", cancellationToken: Cancellation));
         Assert.Equal((StatusCode.DeadlineExceeded, true), (failed.StatusCode, failed.MayHaveHappened));
         using var leaving = new CancellationTokenSource(TimeSpan.FromMilliseconds(100));
         var left = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => _client.PutAsync("a", "b", cancellationToken: leaving.Token));
         Assert.Equal(leaving.Token, left.CancellationToken);
-        var calling = _client.PutAsync("a", "b", cancellationToken: Stop);
+        var calling = _client.PutAsync("a", "b", cancellationToken: Cancellation);
         _client.Dispose();
         await Assert.ThrowsAsync<ObjectDisposedException>(() => calling);
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => _client.GetAsync("a", Stop));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => _client.GetAsync("a", Cancellation));
     }
 
     private GranaryClient Client(TimeSpan callTimeout)
@@ -164,10 +164,10 @@ public sealed class AnswerTests : IAsyncLifetime
         context.Response.ContentType = "application/grpc+proto";
         for (var at = 0; at < body.Length; at += piece)
         {
-            await context.Response.Body.WriteAsync(body.AsMemory(at, Math.Min(piece, body.Length - at)), Stop);
+            await context.Response.Body.WriteAsync(body.AsMemory(at, Math.Min(piece, body.Length - at)), Cancellation);
             if (piece < int.MaxValue && at < 10 * piece)
             {
-                await context.Response.Body.FlushAsync(Stop);
+                await context.Response.Body.FlushAsync(Cancellation);
             }
         }
 

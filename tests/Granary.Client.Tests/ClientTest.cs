@@ -3,7 +3,7 @@ namespace Granary.Client.Tests;
 /// <summary>A client test that runs against both etcd and Granary.</summary>
 public abstract class ClientTest(BothServers servers)
 {
-    protected static CancellationToken Stop => TestContext.Current.CancellationToken;
+    protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>The prefix of this test's keys.</summary>
     protected string Prefix { get; } = servers.NewPrefix();

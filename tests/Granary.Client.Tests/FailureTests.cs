@@ -15,8 +15,8 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
         await using var client = new GranaryClient($"http://127.0.0.1:{LoopbackPorts.Take()}", Of(product).Address, $"http://127.0.0.1:{LoopbackPorts.Take()}");
         for (var i = 0; i < 10; i++)
         {
-            await client.PutAsync($"{Prefix}{i}", "value", cancellationToken: Stop);
-            Assert.NotNull(await client.GetAsync($"{Prefix}{i}", Stop));
+            await client.PutAsync($"{Prefix}{i}", "value", cancellationToken: Cancellation);
+            Assert.NotNull(await client.GetAsync($"{Prefix}{i}", Cancellation));
         }
     }
 
@@ -26,7 +26,7 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
         var options = new GranaryClientOptions { CallTimeout = TimeSpan.FromSeconds(5) };
         options.Endpoints.Add($"http://127.0.0.1:{LoopbackPorts.Take()}");
         await using var client = new GranaryClient(options);
-        var failed = await Assert.ThrowsAsync<GranaryException>(() => client.PutAsync("a", "b", cancellationToken: Stop));
+        var failed = await Assert.ThrowsAsync<GranaryException>(() => client.PutAsync("a", "b", cancellationToken: Cancellation));
         Assert.Equal((StatusCode.Unavailable, false), (failed.StatusCode, failed.MayHaveHappened));
     }
 
@@ -35,14 +35,14 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
     [InlineData(Product.Granary)]
     public async Task A_server_that_takes_no_connection_is_left_for_another_one(Product product)
     {
-        using var deaf = new DeafServer(Stop);
+        using var deaf = new DeafServer(Cancellation);
         var options = new GranaryClientOptions { ConnectTimeout = TimeSpan.FromSeconds(1) };
         options.Endpoints.Add(deaf.Address);
         options.Endpoints.Add(Of(product).Address);
         await using var client = new GranaryClient(options);
         for (var i = 0; i < 6; i++)
         {
-            await client.PutAsync(Prefix, "value", cancellationToken: Stop);
+            await client.PutAsync(Prefix, "value", cancellationToken: Cancellation);
         }
 
         // The same holds for many concurrent calls, each time the endpoint is retried.
@@ -50,21 +50,21 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
         {
             for (var i = 0; i < 500; i++)
             {
-                await client.PutAsync($"{Prefix}{caller}", "value", cancellationToken: Stop);
+                await client.PutAsync($"{Prefix}{caller}", "value", cancellationToken: Cancellation);
             }
         }));
     }
 
     // One call opens the connection, and the others wait for it.
     [Fact]
-    public async Task Many_first_calls_at_once_all_leave_a_server_that_takes_no_connection()
+    public async Task Concurrent_first_calls_all_leave_a_server_that_accepts_no_connection()
     {
-        using var deaf = new DeafServer(Stop);
+        using var deaf = new DeafServer(Cancellation);
         var options = new GranaryClientOptions();
         options.Endpoints.Add(deaf.Address);
         options.Endpoints.Add(Of(Product.Granary).Address);
         await using var client = new GranaryClient(options);
-        await Task.WhenAll(Enumerable.Range(0, 40).Select(i => client.PutAsync($"{Prefix}{i}", "value", cancellationToken: Stop)));
+        await Task.WhenAll(Enumerable.Range(0, 40).Select(i => client.PutAsync($"{Prefix}{i}", "value", cancellationToken: Cancellation)));
     }
 
     [Theory]
@@ -77,12 +77,12 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
         options.Endpoints.Add($"http://127.0.0.1:{proxy.Port}");
         options.Endpoints.Add(Of(product).Address);
         await using var client = new GranaryClient(options);
-        await client.PutAsync(Prefix, "value", cancellationToken: Stop);
-        await client.PutAsync(Prefix, "value", cancellationToken: Stop);
+        await client.PutAsync(Prefix, "value", cancellationToken: Cancellation);
+        await client.PutAsync(Prefix, "value", cancellationToken: Cancellation);
         proxy.Set(TcpProxy.Wire.Silent);
         for (var i = 0; i < 4; i++)
         {
-            Assert.NotNull(await client.GetAsync(Prefix, Stop));
+            Assert.NotNull(await client.GetAsync(Prefix, Cancellation));
         }
 
         proxy.Set(TcpProxy.Wire.Cut);
@@ -95,24 +95,24 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
     {
         const int Kills = 4;
         const int Writers = 8;
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         await using var client = new GranaryClient(server.Address);
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var written = 0;
         var unknown = 0;
-        var writing = Enumerable.Range(0, Writers).Select(writer => Task.Run(() => Write(writer), Stop)).ToList();
+        var writing = Enumerable.Range(0, Writers).Select(writer => Task.Run(() => Write(writer), Cancellation)).ToList();
         for (var kill = 0; kill < Kills; kill++)
         {
             var before = Volatile.Read(ref written);
-            await Eventually.Holds("it is written", () => Task.FromResult(Volatile.Read(ref written) > before + 50), Generous, Stop);
-            await server.Kill(Stop);
-            await server.StartAgain(Stop);
+            await Eventually.Holds("it is written", () => Task.FromResult(Volatile.Read(ref written) > before + 50), Generous, Cancellation);
+            await server.Kill(Cancellation);
+            await server.StartAgain(Cancellation);
         }
 
         await ending.CancelAsync();
         var answers = (await Task.WhenAll(writing)).SelectMany(static one => one).ToDictionary();
         var versions = new Dictionary<string, long>();
-        await foreach (var pair in client.EnumerateAsync(KeyRange.All, cancellationToken: Stop))
+        await foreach (var pair in client.EnumerateAsync(KeyRange.All, cancellationToken: Cancellation))
         {
             versions.Add(pair.Key.ToString(), pair.Version);
         }
@@ -130,7 +130,7 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
                 var key = $"{writer}-{number}";
                 try
                 {
-                    await client.PutAsync(key, "value", cancellationToken: Stop);
+                    await client.PutAsync(key, "value", cancellationToken: Cancellation);
                     answers.Add(key, true);
                     Interlocked.Increment(ref written);
                 }

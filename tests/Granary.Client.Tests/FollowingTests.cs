@@ -14,8 +14,8 @@ public sealed class FollowingTests(BothServers servers) : ClientTest(servers)
     {
         const int Changes = 200;
         await using var client = To(way);
-        await client.PutAsync($"{Prefix}first", "0", cancellationToken: Stop);
-        await client.PutAsync($"{Prefix[..^1]}0", "beside it", cancellationToken: Stop);
+        await client.PutAsync($"{Prefix}first", "0", cancellationToken: Cancellation);
+        await client.PutAsync($"{Prefix[..^1]}0", "beside it", cancellationToken: Cancellation);
         var isFollowed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var changing = Task.Run(
             async () =>
@@ -25,19 +25,19 @@ public sealed class FollowingTests(BothServers servers) : ClientTest(servers)
                 {
                     if (i == Changes / 2)
                     {
-                        await isFollowed.Task.WaitAsync(Generous, Stop);
+                        await isFollowed.Task.WaitAsync(Generous, Cancellation);
                     }
 
                     var key = $"{Prefix}{random.Next(10)}";
                     var change = random.Next(3) == 0 ? Op.Delete(key) : Op.Put(key, $"{i}");
-                    await client.Txn().Then(change, Op.Put($"{Prefix}count", $"{i}")).CommitAsync(Stop);
+                    await client.Txn().Then(change, Op.Put($"{Prefix}count", $"{i}")).CommitAsync(Cancellation);
                 }
 
-                await client.PutAsync($"{Prefix}end", "", cancellationToken: Stop);
+                await client.PutAsync($"{Prefix}end", "", cancellationToken: Cancellation);
             },
-            Stop);
+            Cancellation);
         var states = new List<RangeState>();
-        await foreach (var state in client.FollowAsync(KeyRange.Prefix(Prefix), Stop))
+        await foreach (var state in client.FollowAsync(KeyRange.Prefix(Prefix), Cancellation))
         {
             isFollowed.TrySetResult();
             states.Add(state);
@@ -52,7 +52,7 @@ public sealed class FollowingTests(BothServers servers) : ClientTest(servers)
         Assert.Equal(states.Select(static state => state.Revision).Order().Distinct(), states.Select(static state => state.Revision));
         foreach (var state in states)
         {
-            var held = await client.RangeAsync(KeyRange.Prefix(Prefix), new RangeOptions { Revision = state.Revision }, Stop);
+            var held = await client.RangeAsync(KeyRange.Prefix(Prefix), new RangeOptions { Revision = state.Revision }, Cancellation);
             Assert.Equal(held.KeyValues, state.Pairs.Values);
             Assert.Equal(held.KeyValues.Select(static pair => pair.Key), state.Pairs.Keys);
         }
@@ -61,34 +61,34 @@ public sealed class FollowingTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task What_was_compacted_while_it_was_away_is_passed_over(Product product)
+    public async Task Revisions_that_were_compacted_during_an_outage_are_skipped(Product product)
     {
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         await using var proxy = TcpProxy.To(new Uri(server.Address).Port);
         await using var near = new GranaryClient(server.Address);
         await using var far = new GranaryClient($"http://127.0.0.1:{proxy.Port}");
-        await near.PutAsync("a", "0", cancellationToken: Stop);
-        await near.PutAsync("b", "0", cancellationToken: Stop);
-        await using var states = far.FollowAsync(KeyRange.All, Stop).GetAsyncEnumerator(Stop);
+        await near.PutAsync("a", "0", cancellationToken: Cancellation);
+        await near.PutAsync("b", "0", cancellationToken: Cancellation);
+        await using var states = far.FollowAsync(KeyRange.All, Cancellation).GetAsyncEnumerator(Cancellation);
         Assert.True(await states.MoveNextAsync());
         Assert.Equal(["a", "b"], states.Current.Pairs.Keys.Select(static key => key.ToString()));
 
         proxy.Set(TcpProxy.Wire.Cut);
-        await near.DeleteAsync("b", cancellationToken: Stop);
+        await near.DeleteAsync("b", cancellationToken: Cancellation);
         var last = 0L;
         for (var i = 1; i <= 10; i++)
         {
-            last = (await near.PutAsync("a", i.ToString(CultureInfo.InvariantCulture), cancellationToken: Stop)).Revision;
+            last = (await near.PutAsync("a", i.ToString(CultureInfo.InvariantCulture), cancellationToken: Cancellation)).Revision;
         }
 
-        await near.CompactAsync(last, waitForRemoval: true, Stop);
+        await near.CompactAsync(last, waitForRemoval: true, Cancellation);
         proxy.Set(TcpProxy.Wire.Whole);
         Assert.True(await states.MoveNextAsync());
         Assert.Equal(last, states.Current.Revision);
         var (key, pair) = Assert.Single(states.Current.Pairs);
         Assert.Equal(("a", "10"), (key.ToString(), pair.Value.ToString()));
 
-        await near.PutAsync("c", "0", cancellationToken: Stop);
+        await near.PutAsync("c", "0", cancellationToken: Cancellation);
         Assert.True(await states.MoveNextAsync());
         Assert.Equal(["a", "c"], states.Current.Pairs.Keys.Select(static key => key.ToString()));
     }

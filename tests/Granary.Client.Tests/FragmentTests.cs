@@ -8,14 +8,14 @@ namespace Granary.Client.Tests;
 /// <summary>The client reassembles a fragmented revision, and buffers no more than that revision.</summary>
 public sealed class FragmentTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Of_many_revisions_in_parts_each_is_told_when_it_is_whole()
+    public async Task Each_of_many_fragmented_revisions_is_delivered_when_it_is_complete()
     {
         using var calls = new Parts([Part([2, 3], isFragment: true), Part([3, 3], isFragment: true), Part([3, 4, 5], isFragment: true), Part([6], isFragment: false)]);
         var told = new List<(long Revision, long[] Events)>();
-        await foreach (var update in new Watching(calls, KeyRange.Prefix("k"), new WatchOptions { StartRevision = 2 }, TimeProvider.System).Run(Stop))
+        await foreach (var update in new Watching(calls, KeyRange.Prefix("k"), new WatchOptions { StartRevision = 2 }, TimeProvider.System).Run(Cancellation))
         {
             told.Add((update.Revision, [.. update.Events.Select(static one => one.Revision)]));
             if (update.Revision == 6)

@@ -14,7 +14,7 @@ public sealed class HandshakeTests
 
     private static readonly byte[] GoAway = [0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData("goaway")]
@@ -22,7 +22,7 @@ public sealed class HandshakeTests
     [InlineData("reset")]
     public async Task A_write_is_sent_only_to_the_next_endpoint(string ending)
     {
-        await using var server = await TestSupport.Server.Start(Product.Etcd, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Etcd, Cancellation);
         for (var round = 1; round <= 100; round++)
         {
             using var listener = new TcpListener(IPAddress.Loopback, 0);
@@ -31,43 +31,43 @@ public sealed class HandshakeTests
             await using var client = Connect(listener, server.Address);
 
             // Calls alternate between the endpoints.
-            await client.PutAsync("key", "", cancellationToken: Stop);
-            await client.PutAsync("key", "", cancellationToken: Stop);
+            await client.PutAsync("key", "", cancellationToken: Cancellation);
+            await client.PutAsync("key", "", cancellationToken: Cancellation);
 
-            Assert.Equal(2 * round, (await client.GetAsync("key", Stop))!.Version);
-            Assert.DoesNotContain(HeadersFrame, FrameTypes(await rejecting.WaitAsync(TimeSpan.FromSeconds(30), Stop)));
+            Assert.Equal(2 * round, (await client.GetAsync("key", Cancellation))!.Version);
+            Assert.DoesNotContain(HeadersFrame, FrameTypes(await rejecting.WaitAsync(TimeSpan.FromSeconds(30), Cancellation)));
         }
     }
 
     [Fact]
     public async Task Writes_leave_a_frozen_server_without_being_sent_to_it()
     {
-        await using var server = await TestSupport.Server.Start(Product.Etcd, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Etcd, Cancellation);
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();
         await using var client = Connect(frozen, server.Address);
 
-        await CallBothEndpoints(() => client.PutAsync("key", "", cancellationToken: Stop));
+        await CallBothEndpoints(() => client.PutAsync("key", "", cancellationToken: Cancellation));
 
-        Assert.Equal(2 * Pairs, (await client.GetAsync("key", Stop))!.Version);
-        using var connection = await frozen.AcceptTcpClientAsync(Stop);
+        Assert.Equal(2 * Pairs, (await client.GetAsync("key", Cancellation))!.Version);
+        using var connection = await frozen.AcceptTcpClientAsync(Cancellation);
         using var received = new MemoryStream();
-        await connection.GetStream().CopyToAsync(received, Stop).WaitAsync(TimeSpan.FromSeconds(30), Stop);
+        await connection.GetStream().CopyToAsync(received, Cancellation).WaitAsync(TimeSpan.FromSeconds(30), Cancellation);
         Assert.DoesNotContain(HeadersFrame, FrameTypes(received.ToArray()));
     }
 
     [Fact]
     public async Task Watches_leave_a_frozen_server()
     {
-        await using var server = await TestSupport.Server.Start(Product.Etcd, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Etcd, Cancellation);
         await using var writer = new GranaryClient(new GranaryClientOptions { Endpoints = { server.Address } });
-        await writer.PutAsync("key", "", cancellationToken: Stop);
+        await writer.PutAsync("key", "", cancellationToken: Cancellation);
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();
         await using var client = Connect(frozen, server.Address);
 
         await CallBothEndpoints(async () =>
-            Assert.True(await client.WatchAsync(KeyRange.Prefix("key"), new WatchOptions { StartRevision = 1 }, Stop).AnyAsync(Stop)));
+            Assert.True(await client.WatchAsync(KeyRange.Prefix("key"), new WatchOptions { StartRevision = 1 }, Cancellation).AnyAsync(Cancellation)));
     }
 
     private static GranaryClient Connect(TcpListener faulty, string healthy) => new(new GranaryClientOptions
@@ -83,20 +83,20 @@ public sealed class HandshakeTests
         for (var pair = 0; pair < Pairs; pair++)
         {
             calls.AddRange(call(), call());
-            await Task.WhenAny(calls[^2..]).WaitAsync(TimeSpan.FromSeconds(50), Stop);
+            await Task.WhenAny(calls[^2..]).WaitAsync(TimeSpan.FromSeconds(50), Cancellation);
         }
 
-        await Task.WhenAll(calls).WaitAsync(TimeSpan.FromSeconds(50), Stop);
+        await Task.WhenAll(calls).WaitAsync(TimeSpan.FromSeconds(50), Cancellation);
     }
 
     /// <summary>Ends one connection, and returns what the client has sent on it.</summary>
     private static async Task<byte[]> Reject(TcpListener listener, string ending, bool readsPreface)
     {
-        using var socket = await listener.AcceptSocketAsync(Stop);
+        using var socket = await listener.AcceptSocketAsync(Cancellation);
         listener.Stop();
         if (readsPreface)
         {
-            await socket.ReceiveAsync(new byte[1], SocketFlags.Peek, Stop);
+            await socket.ReceiveAsync(new byte[1], SocketFlags.Peek, Cancellation);
         }
 
         if (ending == "reset")
@@ -109,7 +109,7 @@ public sealed class HandshakeTests
         using var received = new MemoryStream();
         if (ending == "goaway")
         {
-            await stream.WriteAsync(GoAway, Stop);
+            await stream.WriteAsync(GoAway, Cancellation);
         }
         else
         {
@@ -117,7 +117,7 @@ public sealed class HandshakeTests
         }
 
         // The client may reset the connection.
-        await stream.CopyToAsync(received, Stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await stream.CopyToAsync(received, Cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return received.ToArray();
     }
 

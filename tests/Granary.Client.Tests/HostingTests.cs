@@ -13,7 +13,7 @@ public sealed class HostingTests(BothServers servers) : ClientTest(servers)
     [InlineData(Product.Granary)]
     public async Task Services_give_one_client_whose_store_counts_for_their_health(Product product)
     {
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         await using var services = new ServiceCollection()
             .AddLogging()
             .AddGranaryClient(options => options.Endpoints.Add(server.Address))
@@ -21,14 +21,14 @@ public sealed class HostingTests(BothServers servers) : ClientTest(servers)
             .BuildServiceProvider();
         var client = services.GetRequiredService<IGranaryClient>();
         Assert.Same(client, services.GetRequiredService<IGranaryClient>());
-        await client.PutAsync("a", "1", cancellationToken: Stop);
+        await client.PutAsync("a", "1", cancellationToken: Cancellation);
 
         var health = services.GetRequiredService<HealthCheckService>();
-        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync(Stop)).Status);
-        await server.Kill(Stop);
-        Assert.Equal(HealthStatus.Unhealthy, (await health.CheckHealthAsync(Stop)).Status);
-        await server.StartAgain(Stop);
-        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync(Stop)).Status);
+        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync(Cancellation)).Status);
+        await server.Kill(Cancellation);
+        Assert.Equal(HealthStatus.Unhealthy, (await health.CheckHealthAsync(Cancellation)).Status);
+        await server.StartAgain(Cancellation);
+        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync(Cancellation)).Status);
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class HostingTests(BothServers servers) : ClientTest(servers)
 
         using var parent = new Activity("test").Start();
         await using var client = To(Product.Granary);
-        await client.PutAsync(Prefix, "1", cancellationToken: Stop);
+        await client.PutAsync(Prefix, "1", cancellationToken: Cancellation);
         lock (methods)
         {
             Assert.Contains("KV/Put", methods);

@@ -18,7 +18,7 @@ public sealed class KeyTests
     public void An_empty_prefix_is_the_range_of_all_keys() => Assert.Equal(KeyRange.All, KeyRange.Prefix(""));
 
     [Fact]
-    public void A_range_goes_on_behind_a_key_with_the_very_next_one() => Gen.Select(AnyKey, AnyKey).Seeded().Sample((last, key) =>
+    public void A_range_resumes_after_a_key_with_the_next_one() => Gen.Select(AnyKey, AnyKey).Seeded().Sample((last, key) =>
         Assert.Equal(Order(key, last) > 0, Contains(KeyRange.All.After(last), key)));
 
     [Fact]
@@ -32,7 +32,7 @@ public sealed class KeyTests
     }
 
     [Fact]
-    public void There_is_no_empty_key_and_no_range_that_ends_before_it_begins()
+    public void An_empty_key_and_an_inverted_range_are_rejected()
     {
         Assert.Throws<ArgumentException>(() => KeyRange.Of(""));
         Assert.Throws<ArgumentException>(() => KeyRange.Between("b", "b"));

@@ -10,26 +10,26 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
     [InlineData(Way.OrleansClient)]
-    public async Task What_is_put_is_got_until_it_is_deleted(Way way)
+    public async Task A_put_key_is_readable_until_it_is_deleted(Way way)
     {
         await using var client = To(way);
         var key = Prefix + "a";
-        Assert.Null(await client.GetAsync(key, Stop));
+        Assert.Null(await client.GetAsync(key, Cancellation));
 
-        var first = await client.PutAsync(key, "one", cancellationToken: Stop);
-        var second = await client.PutAsync(key, "two", new PutOptions { ReturnPrevious = true }, Stop);
+        var first = await client.PutAsync(key, "one", cancellationToken: Cancellation);
+        var second = await client.PutAsync(key, "two", new PutOptions { ReturnPrevious = true }, Cancellation);
         Assert.Null(first.Previous);
         Assert.Equal("one", second.Previous!.Value.ToString());
 
-        var found = await client.GetAsync(key, Stop);
+        var found = await client.GetAsync(key, Cancellation);
         Assert.Equal(
             new KeyValue { Key = key, Value = "two", CreateRevision = first.Revision, ModRevision = second.Revision, Version = 2, LeaseId = 0 },
             found);
 
-        var deleted = await client.DeleteAsync(key, new DeleteOptions { ReturnPrevious = true }, Stop);
+        var deleted = await client.DeleteAsync(key, new DeleteOptions { ReturnPrevious = true }, Cancellation);
         Assert.Equal((1, "two"), (deleted.Deleted, deleted.Previous[0].Value.ToString()));
-        Assert.Null(await client.GetAsync(key, Stop));
-        Assert.Equal(0, (await client.DeleteAsync(key, cancellationToken: Stop)).Deleted);
+        Assert.Null(await client.GetAsync(key, Cancellation));
+        Assert.Equal(0, (await client.DeleteAsync(key, cancellationToken: Cancellation)).Deleted);
     }
 
     [Theory]
@@ -43,7 +43,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
         var revisions = new List<long>();
         foreach (var (key, value) in new[] { ("a", "3"), ("b", "1"), ("c", "2"), ("b", "1") })
         {
-            revisions.Add((await client.PutAsync(Prefix + key, value, cancellationToken: Stop)).Revision);
+            revisions.Add((await client.PutAsync(Prefix + key, value, cancellationToken: Cancellation)).Revision);
         }
 
         Assert.Equal("a b c", await Read(new RangeOptions()));
@@ -60,13 +60,13 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
         Assert.Equal("a c", await Read(new RangeOptions { MaxModRevision = revisions[2] }));
         Assert.Equal("a b c", await Read(new RangeOptions { IsSerializable = true }));
 
-        var keys = await client.RangeAsync(KeyRange.Prefix(Prefix), new RangeOptions { KeysOnly = true, Limit = 1 }, Stop);
+        var keys = await client.RangeAsync(KeyRange.Prefix(Prefix), new RangeOptions { KeysOnly = true, Limit = 1 }, Cancellation);
         Assert.Equal((true, true, 3), (keys.KeyValues[0].Value.IsEmpty, keys.HasMore, keys.Count));
-        var counted = await client.RangeAsync(KeyRange.Prefix(Prefix), new RangeOptions { CountOnly = true }, Stop);
+        var counted = await client.RangeAsync(KeyRange.Prefix(Prefix), new RangeOptions { CountOnly = true }, Cancellation);
         Assert.Equal((0, 3), (counted.KeyValues.Count, counted.Count));
 
         async Task<string> Read(RangeOptions options) =>
-            string.Join(' ', (await client.RangeAsync(KeyRange.Prefix(Prefix), options, Stop)).KeyValues.Select(pair => pair.Key.ToString()[Prefix.Length..]));
+            string.Join(' ', (await client.RangeAsync(KeyRange.Prefix(Prefix), options, Cancellation)).KeyValues.Select(pair => pair.Key.ToString()[Prefix.Length..]));
     }
 
     [Theory]
@@ -79,26 +79,26 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
         await using var client = To(way);
         for (var i = 0; i < 50; i++)
         {
-            await client.PutAsync($"{Prefix}{i:00}", "before", cancellationToken: Stop);
+            await client.PutAsync($"{Prefix}{i:00}", "before", cancellationToken: Cancellation);
         }
 
         var seen = new List<string>();
-        await foreach (var pair in client.EnumerateAsync(KeyRange.Prefix(Prefix), pageSize: 7, cancellationToken: Stop))
+        await foreach (var pair in client.EnumerateAsync(KeyRange.Prefix(Prefix), pageSize: 7, cancellationToken: Cancellation))
         {
             seen.Add($"{pair.Key.ToString()[Prefix.Length..]}={pair.Value}");
             if (seen.Count == 3)
             {
-                await client.PutAsync(Prefix + "20", "since", cancellationToken: Stop);
-                await client.PutAsync(Prefix + "new", "since", cancellationToken: Stop);
-                await client.DeleteAsync(Prefix + "30", cancellationToken: Stop);
+                await client.PutAsync(Prefix + "20", "since", cancellationToken: Cancellation);
+                await client.PutAsync(Prefix + "new", "since", cancellationToken: Cancellation);
+                await client.DeleteAsync(Prefix + "30", cancellationToken: Cancellation);
             }
         }
 
         Assert.Equal(Enumerable.Range(0, 50).Select(i => $"{i:00}=before"), seen);
 
-        var tenth = (await client.GetAsync(Prefix + "09", Stop))!.ModRevision;
+        var tenth = (await client.GetAsync(Prefix + "09", Cancellation))!.ModRevision;
         var then = 0;
-        await foreach (var pair in client.EnumerateAsync(KeyRange.Prefix(Prefix), tenth, pageSize: 4, Stop))
+        await foreach (var pair in client.EnumerateAsync(KeyRange.Prefix(Prefix), tenth, pageSize: 4, Cancellation))
         {
             Assert.Equal($"{Prefix}{then++:00}", pair.Key.ToString());
         }
@@ -111,16 +111,16 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
     [InlineData(Way.OrleansClient)]
-    public async Task What_the_server_refuses_is_told_by_its_words(Way way)
+    public async Task A_rejection_has_the_error_text_of_the_server(Way way)
     {
         await using var client = To(way);
-        var empty = await Assert.ThrowsAsync<GranaryException>(() => client.PutAsync("", "value", cancellationToken: Stop));
+        var empty = await Assert.ThrowsAsync<GranaryException>(() => client.PutAsync("", "value", cancellationToken: Cancellation));
         Assert.Equal((StatusCode.InvalidArgument, "etcdserver: key is not provided", false), (empty.StatusCode, empty.Message, empty.MayHaveHappened));
 
-        var missing = await Assert.ThrowsAsync<GranaryException>(() => client.PutAsync(Prefix, "value", new PutOptions { LeaseId = 12345 }, Stop));
+        var missing = await Assert.ThrowsAsync<GranaryException>(() => client.PutAsync(Prefix, "value", new PutOptions { LeaseId = 12345 }, Cancellation));
         Assert.Equal((StatusCode.NotFound, "etcdserver: requested lease not found"), (missing.StatusCode, missing.Message));
 
-        var future = await Assert.ThrowsAsync<GranaryException>(() => client.RangeAsync(Prefix, new RangeOptions { Revision = long.MaxValue }, Stop));
+        var future = await Assert.ThrowsAsync<GranaryException>(() => client.RangeAsync(Prefix, new RangeOptions { Revision = long.MaxValue }, Cancellation));
         Assert.Equal((StatusCode.OutOfRange, "etcdserver: mvcc: required revision is a future revision"), (future.StatusCode, future.Message));
     }
 
@@ -136,13 +136,13 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
         Random.Shared.NextBytes(value);
         for (var i = 0; i < 5; i++)
         {
-            await client.PutAsync($"{Prefix}{i}", value, cancellationToken: Stop);
+            await client.PutAsync($"{Prefix}{i}", value, cancellationToken: Cancellation);
         }
 
-        var all = await client.RangeAsync(KeyRange.Prefix(Prefix), cancellationToken: Stop);
+        var all = await client.RangeAsync(KeyRange.Prefix(Prefix), cancellationToken: Cancellation);
         Assert.All(all.KeyValues, pair => Assert.Equal<Bytes>(value, pair.Value));
         Assert.Equal(5, all.KeyValues.Count);
-        await client.DeleteAsync(KeyRange.Prefix(Prefix), cancellationToken: Stop);
+        await client.DeleteAsync(KeyRange.Prefix(Prefix), cancellationToken: Cancellation);
     }
 
     [Theory]
@@ -150,7 +150,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
     [InlineData(Way.OrleansClient)]
-    public async Task A_call_that_is_given_up_ends_as_such(Way way)
+    public async Task A_canceled_call_ends_with_a_cancellation(Way way)
     {
         await using var client = To(way);
         using var patience = new CancellationTokenSource();

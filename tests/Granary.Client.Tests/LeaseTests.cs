@@ -16,23 +16,23 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     {
         await using var client = To(way);
         var start = Stopwatch.GetTimestamp();
-        var lease = await client.GrantLeaseAsync(Short, Stop);
+        var lease = await client.GrantLeaseAsync(Short, Cancellation);
         Assert.True(lease.TimeToLive >= Short);
-        await client.PutAsync(Prefix, "held", new PutOptions { LeaseId = lease.Id }, Stop);
-        await Eventually.Holds("more than its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive * 1.3), Generous, Stop);
+        await client.PutAsync(Prefix, "held", new PutOptions { LeaseId = lease.Id }, Cancellation);
+        await Eventually.Holds("more than its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive * 1.3), Generous, Cancellation);
 
         Assert.False(lease.Lost.IsCancellationRequested);
-        var status = await client.GetLeaseAsync(lease.Id, withKeys: true, Stop);
+        var status = await client.GetLeaseAsync(lease.Id, withKeys: true, Cancellation);
         Assert.Equal((lease.Id, lease.TimeToLive), (status!.Id, status.Granted));
         Assert.Equal([Prefix], status.Keys.Select(static key => key.ToString()));
-        Assert.Contains(lease.Id, await client.ListLeasesAsync(Stop));
+        Assert.Contains(lease.Id, await client.ListLeasesAsync(Cancellation));
 
         await lease.DisposeAsync();
         await lease.DisposeAsync();
         Assert.True(lease.Lost.IsCancellationRequested);
-        Assert.Null(await client.GetAsync(Prefix, Stop));
-        Assert.Null(await client.GetLeaseAsync(lease.Id, cancellationToken: Stop));
-        Assert.False(await client.RevokeLeaseAsync(lease.Id, Stop));
+        Assert.Null(await client.GetAsync(Prefix, Cancellation));
+        Assert.Null(await client.GetLeaseAsync(lease.Id, cancellationToken: Cancellation));
+        Assert.False(await client.RevokeLeaseAsync(lease.Id, Cancellation));
     }
 
     [Theory]
@@ -40,12 +40,12 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
     [InlineData(Way.OrleansClient)]
-    public async Task A_lease_that_somebody_revokes_is_lost(Way way)
+    public async Task A_lease_that_another_client_revokes_is_lost(Way way)
     {
         await using var client = To(way);
-        await using var lease = await client.GrantLeaseAsync(Short, Stop);
-        Assert.True(await client.RevokeLeaseAsync(lease.Id, Stop));
-        await Eventually.Holds("it is lost", () => Task.FromResult(lease.Lost.IsCancellationRequested), Generous, Stop);
+        await using var lease = await client.GrantLeaseAsync(Short, Cancellation);
+        Assert.True(await client.RevokeLeaseAsync(lease.Id, Cancellation));
+        await Eventually.Holds("it is lost", () => Task.FromResult(lease.Lost.IsCancellationRequested), Generous, Cancellation);
         Assert.Equal(lease.Id, Assert.Throws<LeaseLostException>(lease.ThrowIfLost).LeaseId);
     }
 
@@ -61,13 +61,13 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
         await using var client = new GranaryClient(options);
         proxy.Set(TcpProxy.Wire.Cut);
         var start = Stopwatch.GetTimestamp();
-        var granting = client.GrantLeaseAsync(Short, Stop);
-        await Eventually.Holds("its time has passed before it is granted", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > Short), Generous, Stop);
+        var granting = client.GrantLeaseAsync(Short, Cancellation);
+        await Eventually.Holds("its time has passed before it is granted", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > Short), Generous, Cancellation);
         proxy.Set(TcpProxy.Wire.Whole);
         await using var lease = await granting;
         lease.ThrowIfLost();
         start = Stopwatch.GetTimestamp();
-        await Eventually.Holds("its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive), Generous, Stop);
+        await Eventually.Holds("its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive), Generous, Cancellation);
         lease.ThrowIfLost();
     }
 
@@ -79,18 +79,18 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
         await using var proxy = TcpProxy.To(new Uri(Of(product).Address).Port);
         await using var direct = To(product);
         await using var client = new GranaryClient($"http://127.0.0.1:{proxy.Port}");
-        await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(10), Stop);
-        await client.PutAsync(Prefix, "held", new PutOptions { LeaseId = lease.Id }, Stop);
+        await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(10), Cancellation);
+        await client.PutAsync(Prefix, "held", new PutOptions { LeaseId = lease.Id }, Cancellation);
         var isHeldWhenLost = new TaskCompletionSource<bool>();
         var isGone = false;
-        await using var updates = direct.WatchAsync(Prefix, new WatchOptions { ReportProgress = true, ExcludePuts = true }, Stop).GetAsyncEnumerator(Stop);
+        await using var updates = direct.WatchAsync(Prefix, new WatchOptions { ReportProgress = true, ExcludePuts = true }, Cancellation).GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         await using var registration = lease.Lost.Register(() => isHeldWhenLost.TrySetResult(!Volatile.Read(ref isGone)));
         proxy.Set(TcpProxy.Wire.Silent);
 
         Assert.True(await updates.MoveNextAsync());
         Volatile.Write(ref isGone, true);
-        Assert.True(await isHeldWhenLost.Task.WaitAsync(Generous, Stop));
+        Assert.True(await isHeldWhenLost.Task.WaitAsync(Generous, Cancellation));
         proxy.Set(TcpProxy.Wire.Cut);
     }
 
@@ -102,12 +102,12 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     {
         await using var proxy = TcpProxy.To(new Uri(Of(product).Address).Port);
         await using var client = new GranaryClient($"http://127.0.0.1:{proxy.Port}", Of(product).Address);
-        await client.PutAsync(Prefix, "", cancellationToken: Stop);
-        await client.PutAsync(Prefix, "", cancellationToken: Stop);
-        await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(15), Stop);
+        await client.PutAsync(Prefix, "", cancellationToken: Cancellation);
+        await client.PutAsync(Prefix, "", cancellationToken: Cancellation);
+        await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(15), Cancellation);
         proxy.Set(TcpProxy.Wire.Silent);
         var start = Stopwatch.GetTimestamp();
-        await Eventually.Holds("more than its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive * 1.3), Generous, Stop);
+        await Eventually.Holds("more than its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive * 1.3), Generous, Cancellation);
         lease.ThrowIfLost();
         proxy.Set(TcpProxy.Wire.Cut);
     }
@@ -118,38 +118,38 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     public async Task An_expiring_lease_ends_unless_it_is_renewed(Product product)
     {
         await using var client = new GranaryClient(Of(product).Address);
-        var kept = await client.GrantExpiringLeaseAsync(Short, Stop);
-        var left = await client.GrantExpiringLeaseAsync(Short, Stop);
-        await client.PutAsync($"{Prefix}kept", "", new PutOptions { LeaseId = kept }, Stop);
-        await client.PutAsync($"{Prefix}left", "", new PutOptions { LeaseId = left }, Stop);
+        var kept = await client.GrantExpiringLeaseAsync(Short, Cancellation);
+        var left = await client.GrantExpiringLeaseAsync(Short, Cancellation);
+        await client.PutAsync($"{Prefix}kept", "", new PutOptions { LeaseId = kept }, Cancellation);
+        await client.PutAsync($"{Prefix}left", "", new PutOptions { LeaseId = left }, Cancellation);
         await Eventually.Holds(
             "it has ended",
             async () =>
             {
-                Assert.True(await client.RenewLeaseAsync(kept, Stop) >= Short);
-                return await client.GetAsync($"{Prefix}left", Stop) is null;
+                Assert.True(await client.RenewLeaseAsync(kept, Cancellation) >= Short);
+                return await client.GetAsync($"{Prefix}left", Cancellation) is null;
             },
             Generous,
-            Stop);
-        Assert.NotNull(await client.GetAsync($"{Prefix}kept", Stop));
-        Assert.Null(await client.RenewLeaseAsync(left, Stop));
-        Assert.True(await client.RevokeLeaseAsync(kept, Stop));
-        Assert.Null(await client.GetAsync($"{Prefix}kept", Stop));
+            Cancellation);
+        Assert.NotNull(await client.GetAsync($"{Prefix}kept", Cancellation));
+        Assert.Null(await client.RenewLeaseAsync(left, Cancellation));
+        Assert.True(await client.RevokeLeaseAsync(kept, Cancellation));
+        Assert.Null(await client.GetAsync($"{Prefix}kept", Cancellation));
     }
 
     [Fact]
     public async Task With_its_client_a_lease_is_lost_and_a_watch_ends()
     {
         var client = To(Product.Granary);
-        await using var lease = await client.GrantLeaseAsync(Short, Stop);
-        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, Stop).GetAsyncEnumerator(Stop);
+        await using var lease = await client.GrantLeaseAsync(Short, Cancellation);
+        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, Cancellation).GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         var watching = updates.MoveNextAsync().AsTask();
         client.Dispose();
-        await Assert.ThrowsAnyAsync<Exception>(() => watching.WaitAsync(Generous, Stop));
+        await Assert.ThrowsAnyAsync<Exception>(() => watching.WaitAsync(Generous, Cancellation));
         Assert.False(watching.IsCompletedSuccessfully);
         Assert.True(watching.IsCompleted);
-        await Eventually.Holds("it is lost", () => Task.FromResult(lease.Lost.IsCancellationRequested), Generous, Stop);
+        await Eventually.Holds("it is lost", () => Task.FromResult(lease.Lost.IsCancellationRequested), Generous, Cancellation);
     }
 
     [Theory]
@@ -157,15 +157,15 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     [InlineData(Product.Granary)]
     public async Task A_lease_outlives_a_restart_of_the_server(Product product)
     {
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         await using var client = new GranaryClient(server.Address);
-        await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(20), Stop);
-        await client.PutAsync("a", "held", new PutOptions { LeaseId = lease.Id }, Stop);
-        await server.Kill(Stop);
-        await server.StartAgain(Stop);
+        await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(20), Cancellation);
+        await client.PutAsync("a", "held", new PutOptions { LeaseId = lease.Id }, Cancellation);
+        await server.Kill(Cancellation);
+        await server.StartAgain(Cancellation);
         var start = Stopwatch.GetTimestamp();
-        await Eventually.Holds("its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive), Generous, Stop);
+        await Eventually.Holds("its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive), Generous, Cancellation);
         lease.ThrowIfLost();
-        Assert.NotNull(await client.GetAsync("a", Stop));
+        Assert.NotNull(await client.GetAsync("a", Cancellation));
     }
 }

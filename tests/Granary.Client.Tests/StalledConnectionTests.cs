@@ -10,12 +10,12 @@ public sealed class StalledConnectionTests
     // SETTINGS and WINDOW_UPDATE frames with windows of 1 GiB, so that the socket blocks the client before flow control does.
     private static readonly byte[] Handshake = [0, 0, 6, 4, 0, 0, 0, 0, 0, 0, 4, 64, 0, 0, 0, 0, 0, 4, 8, 0, 0, 0, 0, 0, 64, 0, 0, 0];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_new_watch_leaves_the_connection()
     {
-        await using var server = await TestSupport.Server.Start(Product.Etcd, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Etcd, Cancellation);
         using var stalled = new TcpListener(IPAddress.Loopback, 0);
         stalled.Server.ReceiveBufferSize = 1 << 16;
         stalled.Start();
@@ -27,9 +27,9 @@ public sealed class StalledConnectionTests
         });
         var value = new string('v', 1 << 20);
         List<Task> puts = [Put(), Put()];
-        using var connection = await stalled.AcceptSocketAsync(Stop);
+        using var connection = await stalled.AcceptSocketAsync(Cancellation);
         stalled.Stop();
-        await connection.SendAsync(Handshake, Stop);
+        await connection.SendAsync(Handshake, Cancellation);
 
         // Calls alternate between the endpoints.
         while (puts.Count < 20)
@@ -38,15 +38,15 @@ public sealed class StalledConnectionTests
             await Task.WhenAny(puts[^2..]);
         }
 
-        Assert.All(await Task.WhenAll(Watch(), Watch()).WaitAsync(TimeSpan.FromSeconds(50), Stop), Assert.True);
+        Assert.All(await Task.WhenAll(Watch(), Watch()).WaitAsync(TimeSpan.FromSeconds(50), Cancellation), Assert.True);
 
         // The stalled server has received a part of the first requests, so they must not be retried.
         var failed = await Assert.ThrowsAsync<GranaryException>(() => Task.WhenAll(puts));
         Assert.True(failed.MayHaveHappened);
 
-        Task Put() => client.PutAsync("key", value, cancellationToken: Stop);
+        Task Put() => client.PutAsync("key", value, cancellationToken: Cancellation);
 
         async Task<bool> Watch() =>
-            await client.WatchAsync(KeyRange.Prefix("key"), new WatchOptions { StartRevision = 1 }, Stop).AnyAsync(Stop);
+            await client.WatchAsync(KeyRange.Prefix("key"), new WatchOptions { StartRevision = 1 }, Cancellation).AnyAsync(Cancellation);
     }
 }

@@ -12,9 +12,9 @@ public sealed class TxnTests(BothServers servers) : ClientTest(servers)
     {
         await using var client = To(way);
         var key = Prefix + "a";
-        await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(60), Stop);
-        var created = (await client.PutAsync(key, "m", cancellationToken: Stop)).Revision;
-        var changed = (await client.PutAsync(key, "m", new PutOptions { LeaseId = lease.Id }, Stop)).Revision;
+        await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(60), Cancellation);
+        var created = (await client.PutAsync(key, "m", cancellationToken: Cancellation)).Revision;
+        var changed = (await client.PutAsync(key, "m", new PutOptions { LeaseId = lease.Id }, Cancellation)).Revision;
 
         (Condition Condition, bool Holds)[] conditions =
         [
@@ -28,11 +28,11 @@ public sealed class TxnTests(BothServers servers) : ClientTest(servers)
         ];
         foreach (var (condition, holds) in conditions)
         {
-            var done = await client.Txn().If(condition).CommitAsync(Stop);
+            var done = await client.Txn().If(condition).CommitAsync(Cancellation);
             Assert.True(done.HasSucceeded == holds, $"{condition}: {done.HasSucceeded}");
         }
 
-        var all = await client.Txn().If([.. conditions.Where(static one => one.Holds).Select(static one => one.Condition)]).CommitAsync(Stop);
+        var all = await client.Txn().If([.. conditions.Where(static one => one.Holds).Select(static one => one.Condition)]).CommitAsync(Cancellation);
         Assert.True(all.HasSucceeded);
     }
 
@@ -41,11 +41,11 @@ public sealed class TxnTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
     [InlineData(Way.OrleansClient)]
-    public async Task One_side_is_done_in_one_step_and_told_of(Way way)
+    public async Task One_branch_runs_atomically_and_is_reported(Way way)
     {
         await using var client = To(way);
         var (a, b) = (Prefix + "a", Prefix + "b");
-        await client.PutAsync(b, "old", cancellationToken: Stop);
+        await client.PutAsync(b, "old", cancellationToken: Cancellation);
 
         var first = await client.Txn()
             .If(When.IsMissing(a))
@@ -55,15 +55,15 @@ public sealed class TxnTests(BothServers servers) : ClientTest(servers)
                 Op.Range(KeyRange.Prefix(Prefix)),
                 Op.Txn([When.Exists(b)], [Op.Put(Prefix + "c", "nested")], []))
             .Else(Op.Range(a))
-            .CommitAsync(Stop);
+            .CommitAsync(Cancellation);
         Assert.True(first.HasSucceeded);
         Assert.Equal("old", first.Results[1].Delete!.Previous[0].Value.ToString());
         Assert.Equal([a], first.Results[2].Range!.KeyValues.Select(static pair => pair.Key.ToString()));
         Assert.True(first.Results[3].Txn!.HasSucceeded);
-        Assert.Equal(first.Revision, (await client.GetAsync(a, Stop))!.ModRevision);
-        Assert.Equal(first.Revision, (await client.GetAsync(Prefix + "c", Stop))!.ModRevision);
+        Assert.Equal(first.Revision, (await client.GetAsync(a, Cancellation))!.ModRevision);
+        Assert.Equal(first.Revision, (await client.GetAsync(Prefix + "c", Cancellation))!.ModRevision);
 
-        var second = await client.Txn().If(When.IsMissing(a)).Then(Op.Put(a, "2")).Else(Op.Range(a)).CommitAsync(Stop);
+        var second = await client.Txn().If(When.IsMissing(a)).Then(Op.Put(a, "2")).Else(Op.Range(a)).CommitAsync(Cancellation);
         Assert.False(second.HasSucceeded);
         Assert.Equal("1", second.Results[0].Range!.KeyValues[0].Value.ToString());
     }

@@ -14,13 +14,13 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
     [InlineData(Way.OrleansClient)]
-    public async Task A_watch_tells_what_was_and_what_comes(Way way)
+    public async Task A_watch_delivers_past_and_live_events(Way way)
     {
         await using var client = To(way);
-        var first = (await client.PutAsync(Prefix + "a", "1", cancellationToken: Stop)).Revision;
+        var first = (await client.PutAsync(Prefix + "a", "1", cancellationToken: Cancellation)).Revision;
         var watching = Take(client, 4, new WatchOptions { StartRevision = first, ReturnPrevious = true });
-        await client.PutAsync(Prefix + "a", "2", cancellationToken: Stop);
-        await client.Txn().Then(Op.Delete(Prefix + "a"), Op.Put(Prefix + "b", "3")).CommitAsync(Stop);
+        await client.PutAsync(Prefix + "a", "2", cancellationToken: Cancellation);
+        await client.Txn().Then(Op.Delete(Prefix + "a"), Op.Put(Prefix + "b", "3")).CommitAsync(Cancellation);
 
         var events = await watching;
         Assert.Equal(
@@ -34,16 +34,16 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
     [InlineData(Way.OrleansClient)]
-    public async Task A_watch_without_a_start_says_when_it_has_begun(Way way)
+    public async Task A_watch_without_a_start_revision_reports_its_creation(Way way)
     {
         await using var client = To(way);
-        var before = (await client.PutAsync(Prefix + "a", "before", cancellationToken: Stop)).Revision;
-        await using var updates = client.WatchAsync(KeyRange.Prefix(Prefix), new WatchOptions { ReportProgress = true }, Stop).GetAsyncEnumerator(Stop);
+        var before = (await client.PutAsync(Prefix + "a", "before", cancellationToken: Cancellation)).Revision;
+        await using var updates = client.WatchAsync(KeyRange.Prefix(Prefix), new WatchOptions { ReportProgress = true }, Cancellation).GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         Assert.Empty(updates.Current.Events);
         Assert.True(updates.Current.Revision >= before);
 
-        await client.PutAsync(Prefix + "a", "since", cancellationToken: Stop);
+        await client.PutAsync(Prefix + "a", "since", cancellationToken: Cancellation);
         Assert.True(await updates.MoveNextAsync());
         Assert.Equal("since", Assert.Single(updates.Current.Events).Value.ToString());
     }
@@ -56,10 +56,10 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     public async Task Kinds_that_are_not_asked_for_are_left_out(Way way)
     {
         await using var client = To(way);
-        var start = (await client.PutAsync(Prefix + "a", "1", cancellationToken: Stop)).Revision;
-        await client.DeleteAsync(Prefix + "a", cancellationToken: Stop);
-        await client.PutAsync(Prefix + "b", "2", cancellationToken: Stop);
-        await client.DeleteAsync(Prefix + "b", cancellationToken: Stop);
+        var start = (await client.PutAsync(Prefix + "a", "1", cancellationToken: Cancellation)).Revision;
+        await client.DeleteAsync(Prefix + "a", cancellationToken: Cancellation);
+        await client.PutAsync(Prefix + "b", "2", cancellationToken: Cancellation);
+        await client.DeleteAsync(Prefix + "b", cancellationToken: Cancellation);
 
         Assert.All(await Take(client, 2, new WatchOptions { StartRevision = start, ExcludePuts = true }), static told => Assert.True(told.IsDeletion));
         Assert.All(await Take(client, 2, new WatchOptions { StartRevision = start, ExcludeDeletions = true }), static told => Assert.False(told.IsDeletion));
@@ -70,17 +70,17 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
     [InlineData(Way.OrleansClient)]
-    public async Task A_revision_that_comes_in_fragments_is_told_whole(Way way)
+    public async Task A_fragmented_revision_is_delivered_whole(Way way)
     {
         await using var client = To(way);
         for (var i = 0; i < 20; i++)
         {
-            await client.PutAsync($"{Prefix}{i:00}", new byte[400_000], cancellationToken: Stop);
+            await client.PutAsync($"{Prefix}{i:00}", new byte[400_000], cancellationToken: Cancellation);
         }
 
-        var start = (await client.DeleteAsync(KeyRange.Prefix(Prefix), cancellationToken: Stop)).Revision;
+        var start = (await client.DeleteAsync(KeyRange.Prefix(Prefix), cancellationToken: Cancellation)).Revision;
         await using var updates = client.WatchAsync(
-            KeyRange.Prefix(Prefix), new WatchOptions { StartRevision = start, ReturnPrevious = true }, Stop).GetAsyncEnumerator(Stop);
+            KeyRange.Prefix(Prefix), new WatchOptions { StartRevision = start, ReturnPrevious = true }, Cancellation).GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         Assert.Equal(20, updates.Current.Events.Count);
         Assert.All(updates.Current.Events, static told => Assert.Equal(400_000, told.Previous!.Value.Length));
@@ -91,16 +91,16 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Product.Granary)]
     public async Task A_watch_of_what_is_compacted_says_so(Product product)
     {
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         await using var client = new GranaryClient(server.Address);
-        var first = (await client.PutAsync("a", "1", cancellationToken: Stop)).Revision;
-        var last = (await client.PutAsync("a", "2", cancellationToken: Stop)).Revision;
-        await client.CompactAsync(last, waitForRemoval: true, Stop);
+        var first = (await client.PutAsync("a", "1", cancellationToken: Cancellation)).Revision;
+        var last = (await client.PutAsync("a", "2", cancellationToken: Cancellation)).Revision;
+        await client.CompactAsync(last, waitForRemoval: true, Cancellation);
 
         var compacted = await Assert.ThrowsAsync<CompactedException>(() => Take(client, 1, new WatchOptions { StartRevision = first }, KeyRange.All));
         Assert.Equal(last, compacted.CompactRevision);
-        await Assert.ThrowsAsync<CompactedException>(() => client.RangeAsync("a", new RangeOptions { Revision = first }, Stop));
-        await Assert.ThrowsAsync<CompactedException>(() => client.CompactAsync(last, cancellationToken: Stop));
+        await Assert.ThrowsAsync<CompactedException>(() => client.RangeAsync("a", new RangeOptions { Revision = first }, Cancellation));
+        await Assert.ThrowsAsync<CompactedException>(() => client.CompactAsync(last, cancellationToken: Cancellation));
     }
 
     [Theory]
@@ -108,11 +108,11 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
     [InlineData(Way.OrleansClient)]
-    public async Task A_watch_that_is_given_up_ends_as_such(Way way)
+    public async Task A_canceled_watch_ends_with_a_cancellation(Way way)
     {
         await using var client = To(way);
         using var patience = new CancellationTokenSource();
-        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, patience.Token).GetAsyncEnumerator(Stop);
+        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, patience.Token).GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         var waiting = updates.MoveNextAsync().AsTask();
         await patience.CancelAsync();
@@ -128,21 +128,21 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
         await using var proxy = TcpProxy.To(new Uri(Of(product).Address).Port);
         await using var direct = To(product);
         await using var client = new GranaryClient($"http://127.0.0.1:{proxy.Port}");
-        var start = (await direct.PutAsync(Prefix, "start", cancellationToken: Stop)).Revision;
+        var start = (await direct.PutAsync(Prefix, "start", cancellationToken: Cancellation)).Revision;
         List<(long Revision, string Key, string Value)> written = [(start, Prefix, "start")];
         List<(long Revision, string Key, string Value)> told = [];
         var count = 0;
-        using var enough = CancellationTokenSource.CreateLinkedTokenSource(Stop);
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
-        var writing = Task.Run(Write, Stop);
-        var watching = Task.Run(Watch, Stop);
+        using var enough = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        var writing = Task.Run(Write, Cancellation);
+        var watching = Task.Run(Watch, Cancellation);
 
         using var seconds = new PeriodicTimer(TimeSpan.FromSeconds(1));
         for (var cut = 0; cut < Cuts; cut++)
         {
             // Each cut happens while events flow, after some have arrived over the new connection.
             var seen = Volatile.Read(ref count);
-            await seconds.WaitForNextTickAsync(Stop);
+            await seconds.WaitForNextTickAsync(Cancellation);
             await Reaches(seen + 1);
             proxy.Set(TcpProxy.Wire.Cut);
             proxy.Set(TcpProxy.Wire.Whole);
@@ -162,7 +162,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
             for (var number = 0; !enough.IsCancellationRequested; number++)
             {
                 var (value, first, second) = ($"{number}", $"{Prefix}{number % Keys}a", $"{Prefix}{number % Keys}b");
-                var revision = (await direct.Txn().Then(Op.Put(first, value), Op.Put(second, value)).CommitAsync(Stop)).Revision;
+                var revision = (await direct.Txn().Then(Op.Put(first, value), Op.Put(second, value)).CommitAsync(Cancellation)).Revision;
                 written.Add((revision, first, value));
                 written.Add((revision, second, value));
             }
@@ -190,7 +190,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
                 return Volatile.Read(ref count) >= events;
             },
             Generous,
-            Stop);
+            Cancellation);
     }
 
     private Task<List<WatchEvent>> Take(GranaryClient client, int count, WatchOptions options) => Take(client, count, options, KeyRange.Prefix(Prefix));
@@ -198,7 +198,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     private static async Task<List<WatchEvent>> Take(GranaryClient client, int count, WatchOptions options, KeyRange range)
     {
         List<WatchEvent> events = [];
-        await foreach (var update in client.WatchAsync(range, options, Stop))
+        await foreach (var update in client.WatchAsync(range, options, Cancellation))
         {
             events.AddRange(update.Events);
             if (events.Count >= count)

@@ -8,13 +8,13 @@ public sealed class ClockTests : GroupTest
     public async Task A_member_takes_over_after_its_clock_was_set_back_by_days()
     {
         var group = Own(new RaftGroup(Product.Granary, "--election-timeout=3000"));
-        await Task.WhenAll(group.Prepare(2).Select(static server => FakeClock.Set(server, "+0h", Stop)));
-        await group.StartAll(Stop);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        await Task.WhenAll(group.Prepare(2).Select(static server => FakeClock.Set(server, "+0h", Cancellation)));
+        await group.StartAll(Cancellation);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var next = AnyBut(group, leader);
-        await FakeClock.Set(next, "-72h", Stop);
+        await FakeClock.Set(next, "-72h", Cancellation);
         await Eventually.Holds(
-            "the clock is set back", async () => await FakeClock.Read(next) < DateTimeOffset.UtcNow.AddDays(-2), Generous, Stop);
+            "the clock is set back", async () => await FakeClock.Read(next) < DateTimeOffset.UtcNow.AddDays(-2), Generous, Cancellation);
 
         // The new term activates its grains.
         await Etcdctl(leader, "move-leader", await IdOf(next));
@@ -28,14 +28,14 @@ public sealed class ClockTests : GroupTest
     public async Task A_member_serves_after_each_restart_with_another_clock(ClusterEngine engine)
     {
         var group = await StartThree(engine);
-        var member = AnyBut(group, await group.AwaitLeader(Generous, Stop));
+        var member = AnyBut(group, await group.AwaitLeader(Generous, Cancellation));
 
         // Orleans counts seconds since 2022, in 31 bits. The last two times are outside that range.
         foreach (var hours in (int[])[1, 0, -300_000, 700_000])
         {
-            await member.Stop(Stop);
-            await FakeClock.Set(member, $"{hours:+0;-0;+0}h", Stop);
-            await member.StartAgain(Stop);
+            await member.Stop(Cancellation);
+            await FakeClock.Set(member, $"{hours:+0;-0;+0}h", Cancellation);
+            await member.StartAgain(Cancellation);
             Assert.Equal(hours, Math.Round((await FakeClock.Read(member) - DateTimeOffset.UtcNow).TotalHours));
             await Write(member, "clock", $"{hours}");
         }
@@ -50,16 +50,16 @@ public sealed class ClockTests : GroupTest
     {
         var group = await StartThree(engine);
         await Write(group.Servers[0], "a", "1");
-        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Cancellation)));
         if (group is PostgresGroup { Database: var database })
         {
-            await database.Execute("UPDATE granary.silo SET alive_at = alive_at + interval '1 hour'", Stop);
+            await database.Execute("UPDATE granary.silo SET alive_at = alive_at + interval '1 hour'", Cancellation);
         }
 
         var (first, second) = (group.Servers[0], group.Servers[1]);
-        await FakeClock.Set(first, "-1h", Stop);
-        await FakeClock.Set(second, "-1h", Stop);
-        await Task.WhenAll(first.StartAgain(Stop), second.StartAgain(Stop));
+        await FakeClock.Set(first, "-1h", Cancellation);
+        await FakeClock.Set(second, "-1h", Cancellation);
+        await Task.WhenAll(first.StartAgain(Cancellation), second.StartAgain(Cancellation));
         Assert.Equal("1", await Read(second, "a"));
         await AssertEqualReplicas(first, second);
     }

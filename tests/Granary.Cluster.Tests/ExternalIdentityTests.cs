@@ -13,8 +13,8 @@ public sealed class ExternalIdentityTests : GroupTest
     {
         using var issuer = new TestIssuer();
         var group = Own(new RaftGroup(Product.Granary, "--election-timeout=5000", "--bcrypt-cost=4", issuer.Flag));
-        await group.Found(2, Stop);
-        await AuthSetup.Enable(group.Servers[0], Stop, Rule);
+        await group.Found(2, Cancellation);
+        await AuthSetup.Enable(group.Servers[0], Cancellation, Rule);
         var token = issuer.Token("ann", "devs");
         foreach (var server in group.Servers)
         {
@@ -22,7 +22,7 @@ public sealed class ExternalIdentityTests : GroupTest
             Assert.Equal(StatusCode.PermissionDenied, (await Put(server, issuer.Token("root", "root"))).StatusCode);
         }
 
-        await AuthSetup.AsRoot(group.Servers[0], Stop, $"user revoke-role {Rule} app");
+        await AuthSetup.AsRoot(group.Servers[0], Cancellation, $"user revoke-role {Rule} app");
         foreach (var server in group.Servers)
         {
             Assert.Equal(StatusCode.PermissionDenied, (await Put(server, token)).StatusCode);
@@ -34,11 +34,11 @@ public sealed class ExternalIdentityTests : GroupTest
     public async Task Tokens_are_rejected_until_the_last_member_is_upgraded()
     {
         using var issuer = new TestIssuer();
-        var release = await Releases.Program(Releases.BeforeVersion3, Stop);
+        var release = await Releases.Program(Releases.BeforeVersion3, Cancellation);
         var group = Own(new RaftGroup(Product.Granary, "--election-timeout=3000", "--bcrypt-cost=4") { Program = release });
-        await group.Found(2, Stop);
+        await group.Found(2, Cancellation);
         var (first, second, token) = (group.Servers[0], group.Servers[1], issuer.Token("ann", "devs"));
-        await AuthSetup.Enable(first, Stop, Rule);
+        await AuthSetup.Enable(first, Cancellation, Rule);
 
         await Upgrade(first);
         await AwaitPut(first, token, StatusCode.FailedPrecondition);
@@ -50,20 +50,20 @@ public sealed class ExternalIdentityTests : GroupTest
 
         async Task Upgrade(Server server)
         {
-            await server.Stop(Stop);
+            await server.Stop(Cancellation);
             server.Program = null;
             server.Flags.Add(issuer.Flag);
-            await server.StartAgain(Stop);
+            await server.StartAgain(Cancellation);
         }
     }
 
     private static Task AwaitPut(Server server, string token, StatusCode code) =>
-        Eventually.Holds($"a put returns {code}", async () => (await Put(server, token)).StatusCode == code, Generous, Stop);
+        Eventually.Holds($"a put returns {code}", async () => (await Put(server, token)).StatusCode == code, Generous, Cancellation);
 
     private static async Task<Status> Put(Server server, string token)
     {
         var put = new KV.KVClient(server.Channel).PutAsync(
-            new PutRequest { Key = Utf8Text.Bytes("app/a") }, new Metadata { { "token", token } }, DateTime.UtcNow + Generous, Stop);
+            new PutRequest { Key = Utf8Text.Bytes("app/a") }, new Metadata { { "token", token } }, DateTime.UtcNow + Generous, Cancellation);
         return await Record.ExceptionAsync(() => put.ResponseAsync) is RpcException failure ? failure.Status : put.GetStatus();
     }
 }

@@ -25,7 +25,7 @@ public sealed class FailedFlushTests : GroupTest
     [Fact]
     public async Task A_PostgreSQL_member_does_not_start_without_its_marker()
     {
-        await using var database = await PostgresServer.Start(Stop);
+        await using var database = await PostgresServer.Start(Cancellation);
         await using var server = Server.NotStarted(Product.Granary, "--engine=postgres", $"--postgres={database.ConnectionString()}");
         await AssertOneStartFails(server, Path.Combine(server.DataDirectory, "shared-log"));
     }
@@ -34,13 +34,13 @@ public sealed class FailedFlushTests : GroupTest
     public async Task A_single_server_that_cannot_create_its_Raft_directory_exits_and_keeps_its_data()
     {
         var server = Own(new RaftGroup(Product.Granary)).Prepare(1)[0];
-        server.Launcher = await FailingFlush.Launcher(Path.Combine(server.DataDirectory, "raft.new", "identity.new"), Stop);
-        await server.StartAgain(Stop);
+        server.Launcher = await FailingFlush.Launcher(Path.Combine(server.DataDirectory, "raft.new", "identity.new"), Cancellation);
+        await server.StartAgain(Cancellation);
         await Write(server, "a", "1");
-        var run = await Tool.Etcdctl(server, Stop, "member", "add", "b", $"--peer-urls=http://127.0.0.1:{LoopbackPorts.Take()}");
+        var run = await Tool.Etcdctl(server, Cancellation, "member", "add", "b", $"--peer-urls=http://127.0.0.1:{LoopbackPorts.Take()}");
         Assert.Contains("Input/output error", run.All, StringComparison.Ordinal);
-        Assert.Equal(CannotWrite, await server.Ended("the failed flush", Stop));
-        await server.StartAgain(Stop);
+        Assert.Equal(CannotWrite, await server.Ended("the failed flush", Cancellation));
+        await server.StartAgain(Cancellation);
         Assert.Single(await MembersOf(server));
         Assert.Equal("1", await Read(server, "a"));
     }
@@ -48,11 +48,11 @@ public sealed class FailedFlushTests : GroupTest
     [Fact]
     public async Task A_member_does_not_acknowledge_a_snapshot_that_it_cannot_flush()
     {
-        var group = Own(await RaftGroup.Start(Product.Granary, 1, Stop));
+        var group = Own(await RaftGroup.Start(Product.Granary, 1, Cancellation));
         await Write(group.Servers[0], "a", "1");
         var joiner = group.PrepareJoiner();
-        joiner.Launcher = await FailingFlush.Launcher(Path.Combine(joiner.DataDirectory, "raft", "snapshot.part"), Stop, "ENOSPC");
-        var joining = group.Readmit(joiner, Stop);
+        joiner.Launcher = await FailingFlush.Launcher(Path.Combine(joiner.DataDirectory, "raft", "snapshot.part"), Cancellation, "ENOSPC");
+        var joining = group.Readmit(joiner, Cancellation);
         await Task.WhenAny(joining, Logs(joiner, "No space left on device"));
         Assert.Contains("A snapshot transfer failed", joiner.Log, StringComparison.Ordinal);
         Assert.False(File.Exists(Path.Combine(joiner.DataDirectory, "raft", "snapshot")));
@@ -60,7 +60,7 @@ public sealed class FailedFlushTests : GroupTest
         await Assert.ThrowsAsync<InvalidOperationException>(() => joining);
 
         joiner.Launcher = [];
-        await joiner.StartAgain(Stop);
+        await joiner.StartAgain(Cancellation);
         Assert.Equal("1", await Read(joiner, "a"));
     }
 
@@ -70,10 +70,10 @@ public sealed class FailedFlushTests : GroupTest
         await using var server = Server.NotStarted(Product.Granary, "--backup-interval=500ms");
         var (backup, output) = ($"file://{server.Home}/backup", Path.Combine(server.Home, "output"));
         server.Flags.Add($"--backup-url={backup}");
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         await BackedUp(await Put(server, "a", "1"));
         long revision;
-        await using (await FailingFlush.Begin(server, Stop, "fsync"))
+        await using (await FailingFlush.Begin(server, Cancellation, "fsync"))
         {
             revision = await Put(server, "a", "2");
             await Logs(server, ".unfinished failed: Input/output error");
@@ -81,27 +81,27 @@ public sealed class FailedFlushTests : GroupTest
         }
 
         await BackedUp(revision);
-        var launcher = await FailingFlush.Launcher(output + ".unfinished", Stop);
+        var launcher = await FailingFlush.Launcher(output + ".unfinished", Cancellation);
         foreach (var target in (string[])["--output", "--data-dir"])
         {
             string[] arguments = [.. launcher[1..], GranaryProgram.UnderTest, "backup", "restore", backup, target, output];
-            var run = await Tool.End(Tool.Start(launcher[0], arguments), Stop);
+            var run = await Tool.End(Tool.Start(launcher[0], arguments), Cancellation);
             Assert.True(run.ExitCode == 1 && run.Error.Contains("Input/output error", StringComparison.Ordinal), run.All);
             Assert.False(Path.Exists(output));
         }
 
-        Task BackedUp(long wanted) => Eventually.Holds("the backup has it", async () => await BackupRevision() == wanted, Generous, Stop);
+        Task BackedUp(long wanted) => Eventually.Holds("the backup has it", async () => await BackupRevision() == wanted, Generous, Cancellation);
 
         async Task<long> BackupRevision() =>
-            (await new BackupAdmin.BackupAdminClient(server.Channel).BackupStatusAsync(new(), cancellationToken: Stop)).Revision;
+            (await new BackupAdmin.BackupAdminClient(server.Channel).BackupStatusAsync(new(), cancellationToken: Cancellation)).Revision;
     }
 
     private static async Task AssertOneStartFails(Server server, string file)
     {
-        server.Launcher = await FailingFlush.Launcher(file, Stop);
+        server.Launcher = await FailingFlush.Launcher(file, Cancellation);
         await AssertRefused(server, "Input/output error");
         server.Launcher = [];
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         Assert.Equal(2, await Put(server, "a", "1"));
     }
 }

@@ -41,11 +41,11 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
         flags = ["--election-timeout=3000", .. flags];
         if (engine == ClusterEngine.Postgres)
         {
-            return Own(await PostgresGroup.Start(3, hasWires, diskMebibytes: null, Stop, flags));
+            return Own(await PostgresGroup.Start(3, hasWires, diskMebibytes: null, Cancellation, flags));
         }
 
         var group = Own(new RaftGroup(Product.Granary, flags) { HasWires = hasWires });
-        await group.Found(3, Stop);
+        await group.Found(3, Cancellation);
         return group;
     }
 
@@ -56,36 +56,36 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
         if (engine == ClusterEngine.Raft)
         {
             var raft = Own(new RaftGroup(Product.Granary, Timeout) { Program = release });
-            await raft.Found(3, Stop);
+            await raft.Found(3, Cancellation);
             return raft;
         }
 
-        var group = Own(await PostgresGroup.Start(0, hasWires: false, diskMebibytes: null, Stop, Timeout));
+        var group = Own(await PostgresGroup.Start(0, hasWires: false, diskMebibytes: null, Cancellation, Timeout));
         group.Program = release;
         for (var i = 0; i < 3; i++)
         {
-            await group.Grow(Stop);
+            await group.Grow(Cancellation);
         }
 
         return group;
     }
 
     protected static Task AwaitCurrentVersion(MemberGroup group) => Task.WhenAll(group.Servers.Select(server => Eventually.Holds(
-        "it knows the version", async () => await RaftGroup.Metric(server, "granary_cluster_version", Stop) >= 3, Generous, Stop)));
+        "it knows the version", async () => await RaftGroup.Metric(server, "granary_cluster_version", Cancellation) >= 3, Generous, Cancellation)));
 
     protected static Server AnyBut(MemberGroup group, params Server[] others) =>
         group.Servers.First(server => !others.Contains(server));
 
     protected static async Task<StatusResponse> StatusOf(Server server) =>
         await new Maintenance.MaintenanceClient(server.Channel)
-            .StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
+            .StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
 
     protected static async Task<string> IdOf(Server server) =>
         (await StatusOf(server)).Header.MemberId.ToString("x", CultureInfo.InvariantCulture);
 
     protected static async Task<IReadOnlyList<Member>> MembersOf(Server server) =>
         (await Retried(async () => await new Protos.Cluster.ClusterClient(server.Channel)
-            .MemberListAsync(new MemberListRequest { Linearizable = true }, cancellationToken: Stop))).Members;
+            .MemberListAsync(new MemberListRequest { Linearizable = true }, cancellationToken: Cancellation))).Members;
 
     /// <summary>Repeats an idempotent call while the cluster is unavailable.</summary>
     protected static async Task<T> Retried<T>(Func<Task<T>> call)
@@ -106,7 +106,7 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
                 }
             },
             2 * Generous,
-            Stop);
+            Cancellation);
         return result;
     }
 
@@ -121,7 +121,7 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
         {
             var value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(1 << 20));
             var put = new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i}"), Value = value };
-            await Retried(async () => await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Stop));
+            await Retried(async () => await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Cancellation));
         }
     }
 
@@ -134,7 +134,7 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
         {
             await Read(server, "compared");
             hashes.Add((await Retried(async () => await new Maintenance.MaintenanceClient(server.Channel)
-                .HashKVAsync(new HashKVRequest { Revision = revision }, cancellationToken: Stop))).Hash);
+                .HashKVAsync(new HashKVRequest { Revision = revision }, cancellationToken: Cancellation))).Hash);
         }
 
         Assert.Single(hashes.Distinct());
@@ -142,19 +142,19 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
 
     protected static Task Logs(Server server, string words) =>
         Eventually.Holds(
-            $"the log has \"{words}\"", () => Task.FromResult(server.Log.Contains(words, StringComparison.Ordinal)), 2 * Generous, Stop);
+            $"the log has \"{words}\"", () => Task.FromResult(server.Log.Contains(words, StringComparison.Ordinal)), 2 * Generous, Cancellation);
 
     /// <summary>Runs etcdctl, and requires it to succeed.</summary>
     protected static async Task<string> Etcdctl(Server server, params string[] arguments)
     {
-        var run = await Tool.Etcdctl(server, Stop, arguments);
+        var run = await Tool.Etcdctl(server, Cancellation, arguments);
         Assert.True(run.ExitCode == 0, run.All);
         return run.Output;
     }
 
     protected static async Task AssertRefused(Server server, params string[] words)
     {
-        var (exitCode, said) = await server.StartExpectingRefusal(Stop);
+        var (exitCode, said) = await server.StartExpectingRefusal(Cancellation);
         Assert.Equal(1, exitCode);
         Assert.All(words, part => Assert.Contains(part, said.Split('\n')[^1], StringComparison.Ordinal));
     }

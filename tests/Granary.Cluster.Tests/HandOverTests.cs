@@ -17,8 +17,8 @@ public sealed class HandOverTests : GroupTest
         var group = await StartThree(engine, "--election-timeout=50000");
         await AwaitCurrentVersion(group);
         await AssertEqualReplicas(group.Servers);
-        var leader = await group.AwaitLeader(Generous, Stop);
-        await leader.Kill(Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
+        await leader.Kill(Cancellation);
         Assert.Equal(3, await Put(AnyBut(group, leader), "k", "", deadline: TimeSpan.FromSeconds(40)));
     }
 
@@ -27,9 +27,9 @@ public sealed class HandOverTests : GroupTest
     {
         var group = await StartThree(ClusterEngine.Postgres, "--election-timeout=8000", "--leader-lease-reads");
         await AssertEqualReplicas(group.Servers);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var start = Stopwatch.GetTimestamp();
-        await leader.Kill(Stop);
+        await leader.Kill(Cancellation);
         await Write(AnyBut(group, leader), "k");
 
         // On a busy machine, the last heartbeat may precede the kill by seconds.
@@ -43,9 +43,9 @@ public sealed class HandOverTests : GroupTest
     {
         var group = await StartThree(engine, $"--store-memory-bytes={12 << 20}");
         await AwaitCurrentVersion(group);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var follower = AnyBut(group, leader);
-        await using (await SlowFlushes.Begin(leader, TimeSpan.FromMinutes(10), Stop, thread: "rocksdb:"))
+        await using (await SlowFlushes.Begin(leader, TimeSpan.FromMinutes(10), Cancellation, thread: "rocksdb:"))
         {
             // RocksDB stops writes once its memtables are full.
             for (var i = 0; i < 60; i++)
@@ -54,7 +54,7 @@ public sealed class HandOverTests : GroupTest
             }
 
             await Logs(leader, "so this leader has resigned");
-            Assert.NotSame(leader, await group.AwaitLeader(Generous, Stop));
+            Assert.NotSame(leader, await group.AwaitLeader(Generous, Cancellation));
         }
 
         await AssertEqualReplicas(group.Servers);
@@ -65,21 +65,21 @@ public sealed class HandOverTests : GroupTest
     {
         var group = await StartThree(ClusterEngine.Raft, "--election-timeout=4000");
         await AwaitCurrentVersion(group);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var follower = AnyBut(group, leader);
         var term = (await StatusOf(leader)).RaftTerm;
-        await using (await SlowFlushes.Begin(leader, TimeSpan.FromSeconds(2), Stop, JournalThread, isOnce: true))
+        await using (await SlowFlushes.Begin(leader, TimeSpan.FromSeconds(2), Cancellation, JournalThread, isOnce: true))
         {
             await Put(follower, "k", "");
         }
 
         Assert.Equal(term, (await StatusOf(follower)).RaftTerm);
-        await using var slow = await SlowFlushes.Begin(leader, TimeSpan.FromMilliseconds(400), Stop, JournalThread);
+        await using var slow = await SlowFlushes.Begin(leader, TimeSpan.FromMilliseconds(400), Cancellation, JournalThread);
         await Eventually.Holds(
             "another member is the leader",
-            async () => await Put(follower, "k", "") > 0 && await group.Leader(Stop) is { } next && next != leader,
+            async () => await Put(follower, "k", "") > 0 && await group.Leader(Cancellation) is { } next && next != leader,
             Generous,
-            Stop);
+            Cancellation);
         await Logs(leader, "The disk is too slow for a leader");
     }
 
@@ -87,10 +87,10 @@ public sealed class HandOverTests : GroupTest
     public async Task A_leader_stays_if_a_majority_has_slow_disks()
     {
         var group = await StartThree(ClusterEngine.Raft);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var (term, delay) = ((await StatusOf(leader)).RaftTerm, TimeSpan.FromMilliseconds(200));
-        await using var other = await SlowFlushes.Begin(AnyBut(group, leader), delay, Stop, JournalThread);
-        await using var own = await SlowFlushes.Begin(leader, delay, Stop, JournalThread);
+        await using var other = await SlowFlushes.Begin(AnyBut(group, leader), delay, Cancellation, JournalThread);
+        await using var own = await SlowFlushes.Begin(leader, delay, Cancellation, JournalThread);
         for (var i = 0; i < 35; i++)
         {
             await Put(leader, "k", "");

@@ -19,14 +19,14 @@ public sealed class LastReleaseTests : RaftTest
 
     private readonly Dictionary<string, long> _acknowledged = [];
 
-    private static CallOptions Options => new(deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
+    private static CallOptions Options => new(deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
 
     [Fact]
     public async Task Raft_members_are_upgraded_and_exchange_snapshots_in_both_directions()
     {
         var group = NewGroup(SmallLog);
-        group.Program = await Releases.Program(Releases.Last, Stop);
-        await group.Found(3, Stop);
+        group.Program = await Releases.Program(Releases.Last, Cancellation);
+        await group.Found(3, Cancellation);
         await Upgrade(group);
         Assert.All(group.Servers.Take(2), static server => Assert.Contains("Loaded the snapshot", server.Log, StringComparison.Ordinal));
     }
@@ -35,15 +35,15 @@ public sealed class LastReleaseTests : RaftTest
     public async Task Raft_members_and_a_witness_are_upgraded_in_either_order()
     {
         var group = NewGroup(SmallLog);
-        group.Program = await Releases.Program(Releases.Last, Stop);
+        group.Program = await Releases.Program(Releases.Last, Cancellation);
         group.Prepare(3)[2].Flags.Add("--witness");
-        await group.StartAll(Stop);
+        await group.StartAll(Cancellation);
         await Upgrade(group);
     }
 
     [Fact]
     public async Task PostgreSQL_members_are_upgraded() =>
-        await Upgrade(await StartReleased(ClusterEngine.Postgres, await Releases.Program(Releases.Last, Stop)));
+        await Upgrade(await StartReleased(ClusterEngine.Postgres, await Releases.Program(Releases.Last, Cancellation)));
 
     private async Task Upgrade(MemberGroup group)
     {
@@ -62,7 +62,7 @@ public sealed class LastReleaseTests : RaftTest
 
         // This election needs the votes of both releases.
         await MoveLeader(group, first);
-        await first.Kill(Stop);
+        await first.Kill(Cancellation);
         await Restart(group, first, ThisBuild);
         await Restart(group, second, ThisBuild);
     }
@@ -72,14 +72,14 @@ public sealed class LastReleaseTests : RaftTest
         TestContext.Current.TestOutputHelper?.WriteLine($"Restarting {server.Endpoint} with {program ?? "this build"}");
         if (server.IsRunning)
         {
-            Assert.Equal(0, await server.Stop(Stop));
+            Assert.Equal(0, await server.Stop(Cancellation));
         }
 
         var other = Serving(group)[0];
         await WriteMebibytes(other, "large", missedMebibytes);
         await WriteNewKey(other);
         server.Program = program;
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
 
         foreach (var member in Serving(group))
         {
@@ -116,7 +116,7 @@ public sealed class LastReleaseTests : RaftTest
             "every member reports its usage",
             async () => (await Retried(async () => await admin.UsageAsync(new UsageRequest(), Options))).Coverage.MissingMembers.Count == 0,
             Generous,
-            Stop);
+            Cancellation);
     }
 
     private async Task<string> WriteNewKey(Server server)
@@ -129,20 +129,20 @@ public sealed class LastReleaseTests : RaftTest
     private static async Task<long> KeepAlive(Lease.LeaseClient leases)
     {
         using var call = leases.LeaseKeepAlive(Options);
-        await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = LeaseId }, Stop);
-        Assert.True(await call.ResponseStream.MoveNext(Stop));
+        await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = LeaseId }, Cancellation);
+        Assert.True(await call.ResponseStream.MoveNext(Cancellation));
         return call.ResponseStream.Current.TTL;
     }
 
     private static async Task MoveLeader(MemberGroup group, Server successor)
     {
         var request = new MoveLeaderRequest { TargetID = (await StatusOf(successor)).Header.MemberId };
-        await Eventually.Holds("the leadership has moved", HasMoved, Generous, Stop);
+        await Eventually.Holds("the leadership has moved", HasMoved, Generous, Cancellation);
         await Write(successor, "moved");
 
         async Task<bool> HasMoved()
         {
-            var leader = await group.AwaitLeader(Generous, Stop);
+            var leader = await group.AwaitLeader(Generous, Cancellation);
             if (leader != successor)
             {
                 // A transfer can fail on a busy machine, and is then repeated.

@@ -7,7 +7,7 @@ namespace Granary.Cluster.Tests;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class LeaderChangeTests : GroupTest
 {
-    private static CallOptions Call => new(deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
+    private static CallOptions Call => new(deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
 
     [Theory]
     [InlineData(ClusterEngine.Raft)]
@@ -19,8 +19,8 @@ public sealed class LeaderChangeTests : GroupTest
         for (var round = 0; round < Tier.Count(quick: 1, full: 3); round++)
         {
             await Under(group, leaderStays: true, async leader => await Etcdctl(leader, "move-leader", await IdOf(AnyBut(group, leader))));
-            await Under(group, leaderStays: false, leader => leader.Stop(Stop));
-            await Under(group, leaderStays: false, leader => leader.Kill(Stop));
+            await Under(group, leaderStays: false, leader => leader.Stop(Cancellation));
+            await Under(group, leaderStays: false, leader => leader.Kill(Cancellation));
             await Under(group, leaderStays: true, async leader =>
             {
                 Signals.Send(leader.ProcessId, Signals.StandStill);
@@ -61,9 +61,9 @@ public sealed class LeaderChangeTests : GroupTest
         for (var restart = 0; restart < Tier.Count(quick: 3, full: 12) && !clients.IsCompleted; restart++)
         {
             var (server, needed) = (group.Servers[restart % 3], Volatile.Read(ref steps) + 100);
-            await Eventually.Holds("puts succeed", () => Task.FromResult(clients.IsCompleted || steps > needed), Generous, Stop);
-            Assert.Equal(0, await server.Stop(Stop));
-            await server.StartAgain(Stop);
+            await Eventually.Holds("puts succeed", () => Task.FromResult(clients.IsCompleted || steps > needed), Generous, Cancellation);
+            Assert.Equal(0, await server.Stop(Cancellation));
+            await server.StartAgain(Cancellation);
         }
 
         Volatile.Write(ref isDone, true);
@@ -83,17 +83,17 @@ public sealed class LeaderChangeTests : GroupTest
                 var (key, puts) = ($"{number}/{writer}", 0);
                 for (; puts == 0 || !Volatile.Read(ref isDone); puts++, Interlocked.Increment(ref steps))
                 {
-                    await client.PutAsync(key, "", cancellationToken: Stop);
+                    await client.PutAsync(key, "", cancellationToken: Cancellation);
                 }
 
-                Assert.Equal(puts, (await client.GetAsync(key, Stop))!.Version);
+                Assert.Equal(puts, (await client.GetAsync(key, Cancellation))!.Version);
             }));
         }
     }
 
     private static async Task Under(MemberGroup group, bool leaderStays, Func<Server, Task> fault)
     {
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var (steps, isDone) = (0, false);
         var healthy = group.Servers.Where(server => leaderStays || server != leader);
         var clients = Task.WhenAll(
@@ -105,7 +105,7 @@ public sealed class LeaderChangeTests : GroupTest
         await Progress();
         Volatile.Write(ref isDone, true);
         await clients;
-        await group.Mend(Stop);
+        await group.Mend(Cancellation);
 
         async Task Repeat(Server server, Func<Server, ByteString, long, Task> step)
         {
@@ -119,7 +119,7 @@ public sealed class LeaderChangeTests : GroupTest
         Task Progress()
         {
             var needed = Volatile.Read(ref steps) + 50;
-            return Eventually.Holds("calls succeed", () => Task.FromResult(clients.IsCompleted || steps > needed), Generous, Stop);
+            return Eventually.Holds("calls succeed", () => Task.FromResult(clients.IsCompleted || steps > needed), Generous, Cancellation);
         }
     }
 

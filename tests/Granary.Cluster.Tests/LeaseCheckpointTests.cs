@@ -13,7 +13,7 @@ public sealed class LeaseCheckpointTests : GroupTest
     private const long Abandoned = 4;
     private const long Renewed = 8;
 
-    private static CallOptions Call => new(deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
+    private static CallOptions Call => new(deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
 
     [Theory]
     [InlineData(ClusterEngine.Raft)]
@@ -22,13 +22,13 @@ public sealed class LeaseCheckpointTests : GroupTest
     {
         const long ShortTtlSeconds = 12;
         var group = await StartThree(engine, Flag);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         await Grant(leader, Abandoned, ShortTtlSeconds);
         await Grant(leader, Renewed, TtlSeconds);
         for (var terms = 0; await Remaining(leader, Abandoned) is >= 0 and var left; terms++)
         {
             Assert.True(terms < ShortTtlSeconds, $"{left} s are left after {terms} terms.");
-            await Eventually.Holds("it ages", async () => await Remaining(leader, Abandoned) < Math.Max(0, left - 4), Generous, Stop);
+            await Eventually.Holds("it ages", async () => await Remaining(leader, Abandoned) < Math.Max(0, left - 4), Generous, Cancellation);
             var renewedAt = await Renew(leader);
             var next = AnyBut(group, leader);
             await Etcdctl(leader, "move-leader", await IdOf(next));
@@ -40,15 +40,15 @@ public sealed class LeaseCheckpointTests : GroupTest
     [Fact]
     public async Task Checkpoints_survive_a_crash_and_a_server_without_the_flag_clears_them()
     {
-        await using var server = await Server.Start(Product.Granary, Stop, Flag);
+        await using var server = await Server.Start(Product.Granary, Cancellation, Flag);
         await GrantAndAwaitCheckpoint(server);
-        await server.Kill(Stop);
+        await server.Kill(Cancellation);
         server.Flags.Remove(Flag);
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         var renewedAt = await Renew(server);
-        await server.Kill(Stop);
+        await server.Kill(Cancellation);
         server.Flags.Add(Flag);
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
 
         await AssertNotShortened(server, renewedAt);
         await AssertHasAged(server);
@@ -62,47 +62,47 @@ public sealed class LeaseCheckpointTests : GroupTest
         await using var source = Server.NotStarted(Product.Granary, Flag);
         var (backup, snapshot) = (Path.Combine(source.Home, "backup"), Path.Combine(source.Home, "snapshot.db"));
         source.Flags.Add($"--backup-url=file://{backup}");
-        await source.StartAgain(Stop);
+        await source.StartAgain(Cancellation);
         await GrantAndAwaitCheckpoint(source);
         await Renew(source);
         await Etcdctl(source, "snapshot", "save", snapshot);
-        await source.Stop(Stop);
+        await source.Stop(Cancellation);
 
         await using var restored = Server.NotStarted(Product.Granary, Flag);
         string[] command = isBackup ? ["backup", "restore", $"file://{backup}"] : ["snapshot", "restore", snapshot];
-        var run = await Tool.Granary(Stop, [.. command, $"--data-dir={restored.DataDirectory}"]);
+        var run = await Tool.Granary(Cancellation, [.. command, $"--data-dir={restored.DataDirectory}"]);
         Assert.True(run.ExitCode == 0, run.All);
-        await restored.StartAgain(Stop);
+        await restored.StartAgain(Cancellation);
         await AssertHasAged(restored);
     }
 
     [Fact]
     public async Task A_cluster_writes_no_checkpoint_until_its_last_member_is_upgraded()
     {
-        var release = await Releases.Program(Releases.BeforeVersion3, Stop);
+        var release = await Releases.Program(Releases.BeforeVersion3, Cancellation);
         var group = Own(new RaftGroup(Product.Granary, "--election-timeout=3000") { Program = release });
-        await group.Found(2, Stop);
+        await group.Found(2, Cancellation);
         var (first, second) = (group.Servers[0], group.Servers[1]);
         await Grant(first, Renewed, TtlSeconds);
         await Upgrade(first);
-        await Etcdctl(await group.AwaitLeader(Generous, Stop), "move-leader", await IdOf(first));
-        await Eventually.Holds("rounds have passed", async () => await Remaining(second, Renewed) < TtlSeconds - 5, Generous, Stop);
+        await Etcdctl(await group.AwaitLeader(Generous, Cancellation), "move-leader", await IdOf(first));
+        await Eventually.Holds("rounds have passed", async () => await Remaining(second, Renewed) < TtlSeconds - 5, Generous, Cancellation);
         await Renew(second);
         await AssertEqualReplicas(first, second);
 
         await Upgrade(second);
         await AwaitCheckpoint(second);
-        await second.Stop(Stop);
+        await second.Stop(Cancellation);
         second.Program = release;
         second.Flags.Remove(Flag);
         await AssertRefused(second, "store format 7");
 
         static async Task Upgrade(Server server)
         {
-            await server.Stop(Stop);
+            await server.Stop(Cancellation);
             server.Program = null;
             server.Flags.Add(Flag);
-            await server.StartAgain(Stop);
+            await server.StartAgain(Cancellation);
             await Write(server, "upgraded");
         }
     }
@@ -116,9 +116,9 @@ public sealed class LeaseCheckpointTests : GroupTest
 
     private static async Task AwaitCheckpoint(Server server)
     {
-        await Eventually.Holds("the leases age", async () => await Remaining(server, Renewed) < TtlSeconds - 5, Generous, Stop);
+        await Eventually.Holds("the leases age", async () => await Remaining(server, Renewed) < TtlSeconds - 5, Generous, Cancellation);
         var index = (await StatusOf(server)).RaftIndex;
-        await Eventually.Holds("a checkpoint is logged", async () => (await StatusOf(server)).RaftIndex > index, Generous, Stop);
+        await Eventually.Holds("a checkpoint is logged", async () => (await StatusOf(server)).RaftIndex > index, Generous, Cancellation);
     }
 
     private static async Task AssertHasAged(Server server)

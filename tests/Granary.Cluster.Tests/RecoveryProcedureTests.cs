@@ -14,18 +14,18 @@ public sealed class RecoveryProcedureTests : GroupTest
     [MemberData(nameof(Engines))]
     public async Task The_CORRUPT_alarm_ends_when_the_store_is_rebuilt(ClusterEngine engine)
     {
-        var manual = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "operations", "maintenance.md"), Stop);
+        var manual = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "operations", "maintenance.md"), Cancellation);
         Assert.Contains("move `store/` out of its data directory", manual, StringComparison.Ordinal);
         var group = await StartThree(engine, "--corrupt-check-time=500ms");
         var (healthy, corrupt) = await CorruptOneReplica(group);
-        await corrupt.StartAgain(Stop);
-        await Eventually.Holds("there is an alarm", async () => (await StatusOf(healthy)).Errors.Count > 0, Generous, Stop);
+        await corrupt.StartAgain(Cancellation);
+        await Eventually.Holds("there is an alarm", async () => (await StatusOf(healthy)).Errors.Count > 0, Generous, Cancellation);
         var id = (await StatusOf(corrupt)).Header.MemberId;
         Assert.Equal($"memberID:{id} alarm:CORRUPT", (await Etcdctl(healthy, "alarm", "list")).Trim());
 
-        await corrupt.Stop(Stop);
+        await corrupt.Stop(Cancellation);
         MoveAway(corrupt, StoreOf(corrupt));
-        await corrupt.StartAgain(Stop);
+        await corrupt.StartAgain(Cancellation);
         await Etcdctl(healthy, "alarm", "disarm");
 
         Assert.Equal("right", await Read(corrupt, "a"));
@@ -41,7 +41,7 @@ public sealed class RecoveryProcedureTests : GroupTest
         await AssertRefused(corrupt, $"{StoreOf(corrupt)} differs from the other members' replicas");
 
         MoveAway(corrupt, StoreOf(corrupt));
-        await corrupt.StartAgain(Stop);
+        await corrupt.StartAgain(Cancellation);
         Assert.Equal("right", await Read(corrupt, "a"));
     }
 
@@ -68,11 +68,11 @@ public sealed class RecoveryProcedureTests : GroupTest
     public async Task A_member_whose_data_directory_is_lost_is_replaced(ClusterEngine engine)
     {
         var group = await StartThree(engine);
-        var healthy = await group.AwaitLeader(Generous, Stop);
+        var healthy = await group.AwaitLeader(Generous, Cancellation);
         var lost = AnyBut(group, healthy);
         var id = await IdOf(lost);
         await Write(healthy, "a", "1");
-        await lost.Kill(Stop);
+        await lost.Kill(Cancellation);
         MoveAway(lost, lost.DataDirectory);
 
         if (engine == ClusterEngine.Raft)
@@ -87,7 +87,7 @@ public sealed class RecoveryProcedureTests : GroupTest
             }
         }
 
-        await lost.StartAgain(Stop);
+        await lost.StartAgain(Cancellation);
         Assert.Equal("1", await Read(lost, "a"));
         Assert.Equal(3, (await MembersOf(lost)).Count);
     }
@@ -103,7 +103,7 @@ public sealed class RecoveryProcedureTests : GroupTest
         await Etcdctl(first, "user", "add", "root:forgotten");
         await Etcdctl(first, "auth", "enable");
         await Etcdctl(first, "--user=root:forgotten", "snapshot", "save", snapshot);
-        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Cancellation)));
         group.Servers.ToList().ForEach(static server => MoveAway(server, server.DataDirectory));
 
         if (group is RaftGroup raft)
@@ -116,23 +116,23 @@ public sealed class RecoveryProcedureTests : GroupTest
             }
 
             Array.ForEach(["--witness", Token], last.Flags.Add);
-            await raft.StartAll(Stop);
+            await raft.StartAll(Cancellation);
         }
         else
         {
             await Restore(first);
             group.Servers.ToList().ForEach(static server => server.Flags.Add("--postgres-schema=restored"));
-            await group.Mend(Stop);
+            await group.Mend(Cancellation);
         }
 
-        await first.Stop(Stop);
+        await first.Stop(Cancellation);
         Assert.Equal("1", await Read(group.Servers[1], "a"));
         Assert.True(await Write(group.Servers[1], "b") > revision + 1000);
 
         async Task Restore(Server server, params string[] flags)
         {
             flags = [$"--data-dir={server.DataDirectory}", "--bump-revision=1000", "--mark-compacted", "--auth-disabled", .. flags];
-            var run = await Tool.Granary(Stop, ["snapshot", "restore", snapshot, .. flags]);
+            var run = await Tool.Granary(Cancellation, ["snapshot", "restore", snapshot, .. flags]);
             Assert.True(run.ExitCode == 0, run.All);
         }
     }
@@ -141,15 +141,15 @@ public sealed class RecoveryProcedureTests : GroupTest
     public async Task A_Raft_member_whose_last_acknowledged_entry_is_damaged_is_refused_and_replaced()
     {
         var group = (RaftGroup)await StartThree(ClusterEngine.Raft);
-        var damaged = AnyBut(group, await group.AwaitLeader(Generous, Stop));
+        var damaged = AnyBut(group, await group.AwaitLeader(Generous, Cancellation));
         await Write(damaged, "a", "right");
         await Read(damaged, "a");
-        await damaged.Kill(Stop);
+        await damaged.Kill(Cancellation);
         var segment = Directory.GetFiles(Path.Combine(damaged.DataDirectory, "raft", "journal"), "*.segment").Max()!;
-        await File.WriteAllBytesAsync(segment, Falsified(await File.ReadAllBytesAsync(segment, Stop)), Stop);
+        await File.WriteAllBytesAsync(segment, Falsified(await File.ReadAllBytesAsync(segment, Cancellation)), Cancellation);
 
         await AssertRefused(damaged, segment, "has lost its votes", "add it again with an empty data directory");
-        await group.Readmit(damaged, Stop);
+        await group.Readmit(damaged, Cancellation);
         Assert.Equal("right", await Read(damaged, "a"));
     }
 
@@ -166,11 +166,11 @@ public sealed class RecoveryProcedureTests : GroupTest
     // Stops a follower, and changes a value in its store.
     private static async Task<(Server Healthy, Server Corrupt)> CorruptOneReplica(MemberGroup group)
     {
-        var healthy = await group.AwaitLeader(Generous, Stop);
+        var healthy = await group.AwaitLeader(Generous, Cancellation);
         var corrupt = AnyBut(group, healthy);
         await Write(healthy, "a", "right");
         await Read(corrupt, "a");
-        await corrupt.Stop(Stop);
+        await corrupt.Stop(Cancellation);
 
         using var store = new RocksStore(new RocksStoreOptions { Directory = StoreOf(corrupt) });
         using var snapshot = store.Snapshot();

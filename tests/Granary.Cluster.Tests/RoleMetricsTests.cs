@@ -36,8 +36,8 @@ public sealed partial class RoleMetricsTests : RaftTest
         witness.Flags.Add("--witness");
         witness.Flags.Add($"--listen-metrics-urls={witnessUrl}");
         var replica = group.PrepareReadReplica();
-        await group.StartAll(Stop);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        await group.StartAll(Cancellation);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var follower = AnyBut(group, leader, witness, replica);
         await Use(leader, follower, replica);
 
@@ -55,8 +55,8 @@ public sealed partial class RoleMetricsTests : RaftTest
     [Fact]
     public async Task PostgreSQL_members_export_their_series_and_the_latency_of_their_stores()
     {
-        var group = Own(await PostgresGroup.Start(2, hasWires: false, diskMebibytes: null, Stop, "--election-timeout=3000"));
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var group = Own(await PostgresGroup.Start(2, hasWires: false, diskMebibytes: null, Cancellation, "--election-timeout=3000"));
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var follower = AnyBut(group, leader);
         await Use(leader, follower);
 
@@ -74,18 +74,18 @@ public sealed partial class RoleMetricsTests : RaftTest
     {
         foreach (var server in servers)
         {
-            var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new() { TTL = 5 }, cancellationToken: Stop);
+            var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new() { TTL = 5 }, cancellationToken: Cancellation);
             var put = new PutRequest { Key = ByteString.CopyFromUtf8("leased"), Lease = lease.ID };
-            await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Stop);
+            await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Cancellation);
             await Get(server, "leased");
         }
 
-        await Eventually.Holds("the lease has expired", async () => await Get(servers[0], "leased") is null, Generous, Stop);
+        await Eventually.Holds("the lease has expired", async () => await Get(servers[0], "leased") is null, Generous, Cancellation);
     }
 
     private static async Task AssertExports(string address, IEnumerable<string> names)
     {
-        var exported = (await PlainHttp.Get($"{address}/metrics", Stop)).Split('\n').Select(static line => line.Split(' ', '{')[0]);
+        var exported = (await PlainHttp.Get($"{address}/metrics", Cancellation)).Split('\n').Select(static line => line.Split(' ', '{')[0]);
         Assert.Empty(names.Except(exported));
     }
 
@@ -93,10 +93,10 @@ public sealed partial class RoleMetricsTests : RaftTest
     {
         foreach (var name in names)
         {
-            var before = await RaftGroup.Metric(address, name, Stop);
+            var before = await RaftGroup.Metric(address, name, Cancellation);
             Assert.True(before > 0, $"{name} is absent or zero at {address}");
             await Write(leader, "key");
-            await Eventually.Holds($"{name} grows", async () => await RaftGroup.Metric(address, name, Stop) > before, Generous, Stop);
+            await Eventually.Holds($"{name} grows", async () => await RaftGroup.Metric(address, name, Cancellation) > before, Generous, Cancellation);
         }
     }
 

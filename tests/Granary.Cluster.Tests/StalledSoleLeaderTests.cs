@@ -10,7 +10,7 @@ public sealed class StalledSoleLeaderTests : GroupTest
     public async Task A_write_at_a_single_server_times_out()
     {
         var group = Own(new RaftGroup(Product.Granary));
-        await group.Found(1, Stop);
+        await group.Found(1, Cancellation);
         await AssertTimesOut(group.Servers[0], group.Servers[0]);
     }
 
@@ -18,9 +18,9 @@ public sealed class StalledSoleLeaderTests : GroupTest
     public async Task A_write_at_a_read_replica_times_out()
     {
         var group = Own(new RaftGroup(Product.Granary, "--engine=raft"));
-        await group.Found(1, Stop);
+        await group.Found(1, Cancellation);
         var replica = group.PrepareReadReplica();
-        await replica.StartAgain(Stop);
+        await replica.StartAgain(Cancellation);
         await AwaitCurrentVersion(group);
         await AssertTimesOut(replica, group.Servers[0]);
     }
@@ -28,7 +28,7 @@ public sealed class StalledSoleLeaderTests : GroupTest
     private static async Task AssertTimesOut(Server called, Server stalled)
     {
         await Write(called, "before");
-        await using (await SlowFlushes.Begin(stalled, Extended, Stop))
+        await using (await SlowFlushes.Begin(stalled, Extended, Cancellation))
         {
             // The deadline is below Orleans' own timeout for a forwarded call.
             var failure = await Assert.ThrowsAsync<RpcException>(() => Put(called, "during", "", deadline: TimeSpan.FromSeconds(25)));

@@ -23,7 +23,7 @@ public sealed class UpgradeHoldTests : GroupTest
     [InlineData(ClusterEngine.Postgres, Releases.Last, 3)]
     public async Task A_cluster_under_load_is_upgraded_returned_and_upgraded_for_good(ClusterEngine engine, string commit, int version)
     {
-        var release = await Releases.Program(commit, Stop);
+        var release = await Releases.Program(commit, Cancellation);
         var group = await StartReleased(engine, release);
         var load = new Load(group.Servers);
         await using (load)
@@ -65,10 +65,10 @@ public sealed class UpgradeHoldTests : GroupTest
     [InlineData(Releases.Last)]
     public async Task A_single_server_is_upgraded_and_returned(string commit)
     {
-        var release = await Releases.Program(commit, Stop);
+        var release = await Releases.Program(commit, Cancellation);
         await using var server = Server.NotStarted(Product.Granary, "--engine=embedded");
         server.Program = release;
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         await Write(server, "before", "1");
 
         await Restart(server, program: null, Hold, Checkpoints, "--range-churn-interval=5ms");
@@ -83,30 +83,30 @@ public sealed class UpgradeHoldTests : GroupTest
 
     private static async Task Restart(Server server, string? program, params string[] flags)
     {
-        Assert.Equal(0, await server.Stop(Stop));
+        Assert.Equal(0, await server.Stop(Cancellation));
         server.Program = program;
         Array.ForEach(flags, server.Flags.Add);
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         Array.ForEach(flags, flag => server.Flags.Remove(flag));
     }
 
     private static async Task ProvokeFormatChanges(Server server)
     {
         var leases = new Lease.LeaseClient(server.Channel);
-        var lease = await Retried(async () => await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = LeaseTtl }, null, null, Stop));
+        var lease = await Retried(async () => await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = LeaseTtl }, null, null, Cancellation));
         await WriteMebibytes(server, "large", LargeMebibytes);
 
         // The interval between checkpoints doubles with the term's age.
         var aged = await Remaining() - 10;
-        await Eventually.Holds("rounds of checkpoints have passed", async () => await Remaining() < aged, Extended, Stop);
+        await Eventually.Holds("rounds of checkpoints have passed", async () => await Remaining() < aged, Extended, Cancellation);
 
         Task<long> Remaining() => Retried(
-            async () => (await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID }, cancellationToken: Stop)).TTL);
+            async () => (await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID }, cancellationToken: Cancellation)).TTL);
     }
 
     private static async Task<(int Version, bool IsHeld)> VersionOf(Server server)
     {
-        var status = JsonNode.Parse((await Tool.Granary(Stop, "status", "--json", "--endpoint", server.Endpoint)).Output)!;
+        var status = JsonNode.Parse((await Tool.Granary(Cancellation, "status", "--json", "--endpoint", server.Endpoint)).Output)!;
         return ((int)status["clusterVersion"]!, (bool)status["upgradeHeld"]!);
     }
 
@@ -124,13 +124,13 @@ public sealed class UpgradeHoldTests : GroupTest
         public Task AwaitProgress()
         {
             var target = _acknowledged.Count + 10;
-            return Eventually.Holds("puts succeed", () => Task.FromResult(_acknowledged.Count >= target), Extended, Stop);
+            return Eventually.Holds("puts succeed", () => Task.FromResult(_acknowledged.Count >= target), Extended, Cancellation);
         }
 
         public async Task AssertNothingIsLost(Server server)
         {
             var range = new RangeRequest { Key = ByteString.CopyFromUtf8("load/"), RangeEnd = ByteString.CopyFromUtf8("load0") };
-            var stored = await Retried(async () => await new KV.KVClient(server.Channel).RangeAsync(range, cancellationToken: Stop));
+            var stored = await Retried(async () => await new KV.KVClient(server.Channel).RangeAsync(range, cancellationToken: Cancellation));
             var revisions = stored.Kvs.ToDictionary(static one => one.Key.ToStringUtf8(), static one => one.ModRevision);
             Assert.Empty(_acknowledged.Except(revisions));
         }
@@ -144,7 +144,7 @@ public sealed class UpgradeHoldTests : GroupTest
         private async Task Run(IReadOnlyList<Server> servers)
         {
             using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(25));
-            for (var i = 0; i < MaxPuts && !_isStopping && await pace.WaitForNextTickAsync(Stop); i++)
+            for (var i = 0; i < MaxPuts && !_isStopping && await pace.WaitForNextTickAsync(Cancellation); i++)
             {
                 try
                 {

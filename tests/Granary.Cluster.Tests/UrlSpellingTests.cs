@@ -12,15 +12,15 @@ public sealed class UrlSpellingTests : GroupTest
         var group = await StartThree(engine);
         var (other, member) = (group.Servers[0], group.Servers[2]);
         var respelled = $"--peer-urls={member.PeerAddress.Replace("127.0.0.1", "[0:0:0:0:0:FFFF:7f00:1]", StringComparison.Ordinal)}";
-        var duplicate = await Tool.Etcdctl(other, Stop, "member", "add", "twin", respelled);
+        var duplicate = await Tool.Etcdctl(other, Cancellation, "member", "add", "twin", respelled);
         Assert.Contains("Peer URLs already exists", duplicate.All, StringComparison.Ordinal);
 
         await Etcdctl(other, "member", "remove", await IdOf(member));
-        await member.Ended("its removal", Stop);
+        await member.Ended("its removal", Cancellation);
         await Etcdctl(other, "member", "add", member.MemberName, respelled);
         Directory.Delete(member.DataDirectory, recursive: true);
         member.Flags.Add("--initial-cluster-state=existing");
-        await member.StartAgain(Stop);
+        await member.StartAgain(Cancellation);
         Assert.Equal(
             group.Servers.Select(static server => server.MemberName).Order(),
             (await MembersOf(other)).Select(static one => one.Name).Order());

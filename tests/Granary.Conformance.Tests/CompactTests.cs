@@ -47,7 +47,7 @@ public sealed class CompactTests(DefaultPair pair) : ConformanceTest(pair), ICla
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task What_is_visible_at_or_after_the_compacted_revision_stays_readable(bool physical)
+    public async Task Versions_that_are_visible_at_or_after_the_compacted_revision_stay_readable(bool physical)
     {
         await Same(Put("kept", "1"));
         await Same(Put("rewritten", "1"));
@@ -85,7 +85,7 @@ public sealed class CompactTests(DefaultPair pair) : ConformanceTest(pair), ICla
     }
 
     [Fact]
-    public async Task A_key_deleted_and_compacted_away_starts_anew()
+    public async Task A_key_that_was_deleted_and_compacted_starts_from_scratch()
     {
         await Same(Put("a"));
         await Same(Put("a"));

@@ -37,7 +37,7 @@ public sealed class ConcurrencyLimitTests(SmallRequestPair pair) : ConformanceTe
     }
 
     [Fact]
-    public async Task What_they_put_counts_with_its_size()
+    public async Task Their_puts_count_with_their_size()
     {
         await Grant(Id);
         await SameAnswer(new LockRequest { Name = Large, Lease = Id });
@@ -53,7 +53,7 @@ public sealed class ConcurrencyLimitTests(SmallRequestPair pair) : ConformanceTe
     }
 
     [Fact]
-    public async Task Without_space_they_end_but_do_not_begin()
+    public async Task Without_space_they_end_but_do_not_start()
     {
         await Grant(Id);
         await SameAnswer(new LockRequest { Name = Bytes("l"), Lease = Id });

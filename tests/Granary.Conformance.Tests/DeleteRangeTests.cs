@@ -56,7 +56,7 @@ public sealed class DeleteRangeTests(DefaultPair pair) : ConformanceTest(pair), 
     }
 
     [Fact]
-    public async Task The_deleted_pairs_are_returned_only_when_asked_for()
+    public async Task The_deleted_key_values_are_returned_only_on_request()
     {
         await Same(Put("a"));
         await Same(Put("b"));

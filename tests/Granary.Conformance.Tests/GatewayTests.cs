@@ -9,7 +9,7 @@ public sealed class GatewayTests(DefaultPair pair) : ConformanceTest(pair), ICla
     private static readonly HttpClient Http = new();
 
     [Fact]
-    public async Task Puts_ranges_deletes_and_txns_are_answered_alike()
+    public async Task Puts_ranges_deletions_and_txns_get_the_same_responses()
     {
         await Same("/v3/kv/put", """{"key":"Zm9v","value":"YmFy"}""");
         await Same("/v3/kv/put", """{"key":"Zm9v","value":"YmF6","prev_kv":true}""");
@@ -108,7 +108,7 @@ public sealed class GatewayTests(DefaultPair pair) : ConformanceTest(pair), ICla
     [InlineData("/v3/maintenance/snapshot", """{"a":}""")]
     [InlineData("/v3/election/observe", """{"name":"*<&>"}""")]
     [InlineData("/v3/lease/keepalive", """{"ID":0}""")]
-    public Task Streams_that_never_begin_are_refused_alike(string path, string json) => Same(path, json);
+    public Task Streams_that_never_start_are_rejected_alike(string path, string json) => Same(path, json);
 
     // Either alphabet and any length, with padding and without; all of them in the key and in the value.
     [Theory]
@@ -166,7 +166,7 @@ public sealed class GatewayTests(DefaultPair pair) : ConformanceTest(pair), ICla
     [InlineData("""{"key":"Zm9v"}{"key":"second"}""")]
     [InlineData("""  {"key":"-_-_"}  """)]
     [InlineData("""{"key":"Zm9v","LIMIT":"x"}""")]
-    public async Task What_etcd_lets_pass_passes(string json)
+    public async Task Input_that_etcd_accepts_is_accepted(string json)
     {
         await Same("/v3/kv/put", """{"key":"Zm9v","value":"YmFy"}""");
         await Same("/v3/kv/range", json);
@@ -201,7 +201,7 @@ public sealed class GatewayTests(DefaultPair pair) : ConformanceTest(pair), ICla
     [InlineData("GET", "/readyz/nobody")]
     [InlineData("POST", "/version")]
     [InlineData("POST", "/debug/vars")]
-    public Task Paths_and_methods_are_answered_alike(string method, string path) => Same(path, method == "POST" ? "{}" : null, method);
+    public Task Paths_and_methods_get_the_same_responses(string method, string path) => Same(path, method == "POST" ? "{}" : null, method);
 
     [Fact]
     public async Task Requests_that_are_too_large_are_refused_alike()
@@ -258,7 +258,7 @@ public sealed class GatewayTests(DefaultPair pair) : ConformanceTest(pair), ICla
     }
 
     [Fact]
-    public async Task A_watch_behind_the_compaction_is_told_so()
+    public async Task A_watch_from_a_compacted_revision_gets_an_error()
     {
         await Same("/v3/kv/put", """{"key":"Zm9v"}""");
         await Same("/v3/kv/put", """{"key":"Zm9v"}""");

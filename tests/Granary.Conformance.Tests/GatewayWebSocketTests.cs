@@ -45,7 +45,7 @@ public sealed class GatewayWebSocketTests(DefaultPair pair) : ConformanceTest(pa
     [InlineData("/v3/kv/put", """{"key":""}""")]
     [InlineData("/v3/kv/put", """{"key":1}""")]
     [InlineData("/v3/nope", "{}")]
-    public async Task A_call_with_one_answer_gives_what_a_POST_gives_and_ends(string path, string json)
+    public async Task A_unary_call_returns_the_response_of_a_POST_and_ends(string path, string json)
     {
         using var posted = await Http.PostAsync(new Uri(Pair.Subject.Address + path), new StringContent(json), Cancellation);
         using var socket = await Open(Pair.Subject, path);

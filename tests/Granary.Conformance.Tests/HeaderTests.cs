@@ -46,7 +46,7 @@ public sealed class HeaderTests(DefaultPair pair) : ConformanceTest(pair), IClas
     }
 
     [Fact]
-    public async Task An_acknowledged_write_is_seen_by_every_read_that_begins_after_it()
+    public async Task An_acknowledged_write_is_seen_by_every_read_that_starts_after_it()
     {
         // Many concurrent connections each read right after their own write, which would reveal a write that a batch omitted.
         var writers = Enumerable.Range(0, 16).Select(async writer =>
@@ -69,7 +69,7 @@ public sealed class HeaderTests(DefaultPair pair) : ConformanceTest(pair), IClas
     [InlineData("client-api-version", "3.5.30")]
     [InlineData("token", "of no use while authentication is off")]
     [InlineData("authorization", "of no use either")]
-    public async Task What_clients_add_to_their_calls_changes_nothing(string name, string value)
+    public async Task Additional_client_metadata_changes_nothing(string name, string value)
     {
         foreach (var server in (Server[])[Pair.Etcd, Pair.Subject])
         {

@@ -6,14 +6,14 @@ public sealed class HttpPageTests
     private const string Prompt = "$ ";
     private const string WrittenEndpoint = "localhost:2379";
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Every_curl_command_prints_what_the_page_shows()
     {
-        await Repository.Tool("get-curl", Stop);
-        await using var server = await Server.Start(Product.Granary, Stop, "--engine=memory");
-        var examples = Examples(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "guides", "http.md"), Stop));
+        await Repository.Tool("get-curl", Cancellation);
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=memory");
+        var examples = Examples(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "guides", "http.md"), Cancellation));
         Assert.True(examples.Count > 4, "the page has no examples");
         foreach (var (command, shown) in examples)
         {
@@ -40,5 +40,5 @@ public sealed class HttpPageTests
     }
 
     private static async Task<string> Run(string command) =>
-        (await Tool.End(Tool.Start("/bin/sh", ["-c", command]), Stop)).Output.TrimEnd('\n');
+        (await Tool.End(Tool.Start("/bin/sh", ["-c", command]), Cancellation)).Output.TrimEnd('\n');
 }

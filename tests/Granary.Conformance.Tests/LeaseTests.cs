@@ -98,7 +98,7 @@ public sealed class LeaseTests(DefaultPair pair) : ConformanceTest(pair), IClass
     }
 
     [Fact]
-    public async Task Keep_alives_are_answered_in_order_with_the_full_time_or_none()
+    public async Task Keep_alives_get_responses_in_order_with_the_full_TTL_or_none()
     {
         await Grant(Id, 100);
         await Grant(Id + 1, 200);
@@ -127,7 +127,7 @@ public sealed class LeaseTests(DefaultPair pair) : ConformanceTest(pair), IClass
     }
 
     [Fact]
-    public async Task A_lease_that_nobody_renews_ends_in_its_time_and_not_before_it_and_is_never_renewed_then()
+    public async Task An_abandoned_lease_expires_on_time_and_cannot_be_renewed_afterwards()
     {
         var start = Stopwatch.GetTimestamp();
         await Grant(Id, 10);
@@ -180,7 +180,7 @@ public sealed class LeaseTests(DefaultPair pair) : ConformanceTest(pair), IClass
     }
 
     [Fact]
-    public async Task Elections_are_told_alike()
+    public async Task Elections_are_reported_alike()
     {
         await Grant(Id, 600);
         await Grant(Id + 1, 600);
@@ -224,7 +224,7 @@ public sealed class LeaseTests(DefaultPair pair) : ConformanceTest(pair), IClass
     }
 
     [Fact]
-    public async Task One_who_stops_waiting_for_a_lock_leaves_no_key()
+    public async Task A_canceled_lock_waiter_leaves_no_key()
     {
         await Grant(Id, 600);
         await Grant(Id + 1, 600);
@@ -248,7 +248,7 @@ public sealed class LeaseTests(DefaultPair pair) : ConformanceTest(pair), IClass
     }
 
     [Fact]
-    public async Task One_who_has_a_lock_and_is_refused_it_once_more_keeps_it()
+    public async Task A_holder_whose_second_request_for_its_lock_is_rejected_keeps_the_lock()
     {
         await Grant(Id, 600);
         foreach (var server in (Server[])[Pair.Etcd, Pair.Subject])

@@ -10,7 +10,7 @@ public sealed class MaintenanceTests(DefaultPair pair) : ConformanceTest(pair), 
     private const ulong SomeMember = 5;
 
     [Fact]
-    public async Task Without_space_what_takes_none_goes_on()
+    public async Task Without_space_requests_that_need_none_continue()
     {
         await Same(Put("k", "v"));
         await SameAnswer(Alarm(AlarmRequest.Types.AlarmAction.Activate, AlarmType.Nospace));
@@ -164,7 +164,7 @@ public sealed class MaintenanceTests(DefaultPair pair) : ConformanceTest(pair), 
     }
 
     [Fact]
-    public async Task The_only_member_stays_is_no_learner_and_nobody_else_is_there()
+    public async Task The_only_member_cannot_be_removed_is_no_learner_and_has_no_peers()
     {
         await SameAnswer(new MemberRemoveRequest { ID = 77 });
         await SameAnswer(new MemberUpdateRequest { ID = 77, PeerURLs = { "http://localhost:1" } });

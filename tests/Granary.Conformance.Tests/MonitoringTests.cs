@@ -47,7 +47,7 @@ public sealed partial class MonitoringTests(DefaultPair pair) : ConformanceTest(
     [InlineData("/readyz?verbose")]
     [InlineData("/version")]
     [InlineData("/v3/kv/range")]
-    public async Task A_short_answer_tells_its_length(string path)
+    public async Task A_short_response_has_a_content_length(string path)
     {
         Assert.Equal(await Read(Pair.Etcd), await Read(Pair.Subject));
 
@@ -64,7 +64,7 @@ public sealed partial class MonitoringTests(DefaultPair pair) : ConformanceTest(
     }
 
     [Fact]
-    public async Task What_both_measure_has_the_same_labels_or_none()
+    public async Task Metrics_that_both_export_have_the_same_labels_or_none()
     {
         await Same(Requests.Put("foo"));
         var etcd = await Labels(Pair.Etcd);

@@ -93,7 +93,7 @@ public sealed class PutTests(DefaultPair pair) : ConformanceTest(pair), IClassFi
         await SameError(Expected.LeaseNotFound, Put("missing", "", lease: 7, ignoreValue: true));
 
     [Fact]
-    public async Task The_previous_pair_is_absent_for_a_new_key_and_whole_for_an_old_one()
+    public async Task The_previous_key_value_is_absent_for_a_new_key_and_complete_for_an_existing_one()
     {
         Assert.Null((await Same(Put("a", "1", prevKv: true))).PrevKv);
         Assert.Equal("1", (await Same(Put("a", "2", prevKv: true))).PrevKv.Value.ToStringUtf8());
@@ -103,7 +103,7 @@ public sealed class PutTests(DefaultPair pair) : ConformanceTest(pair), IClassFi
     }
 
     [Fact]
-    public async Task A_key_put_again_after_its_delete_starts_anew_and_its_old_life_stays_readable()
+    public async Task A_key_put_again_after_its_deletion_starts_from_scratch_and_its_old_versions_stay_readable()
     {
         await Same(Put("a", "1"));
         await Same(Put("a", "2"));

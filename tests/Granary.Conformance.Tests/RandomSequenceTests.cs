@@ -16,7 +16,7 @@ public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<Defaul
     private static int Sequences => Tier.Count(quick: 20, full: 600, "GRANARY_RANDOM_SEQUENCES");
 
     [Fact]
-    public async Task Random_sequences_get_the_same_answers_and_leave_the_same_history()
+    public async Task Random_sequences_get_the_same_responses_and_leave_the_same_history()
     {
         CallNotes.LeaveOut();
 

@@ -16,7 +16,7 @@ public sealed class RangeStreamTests(DefaultPair pair) : ConformanceTest(pair), 
     [InlineData(499, false)]
     [InlineData(500, false)]
     [InlineData(501, true)]
-    public async Task The_chunks_joined_are_what_range_answers(long limit, bool keysOnly)
+    public async Task The_joined_chunks_equal_the_response_of_Range(long limit, bool keysOnly)
     {
         if (!Subject.IsGranary)
         {
@@ -147,7 +147,7 @@ public sealed class RangeStreamTests(DefaultPair pair) : ConformanceTest(pair), 
     }
 
     [Fact]
-    public async Task What_is_written_while_a_stream_is_read_is_not_in_it()
+    public async Task A_stream_excludes_writes_that_are_made_while_it_is_read()
     {
         if (!Subject.IsGranary)
         {
@@ -178,7 +178,7 @@ public sealed class RangeStreamTests(DefaultPair pair) : ConformanceTest(pair), 
     }
 
     [Fact]
-    public async Task Etcd_before_it_had_this_says_so_at_once()
+    public async Task An_etcd_without_this_method_rejects_it_immediately()
     {
         // Not a test of Granary: it shows the error on which clients fall back, and that this etcd cannot be used to compare streams.
         var error = await Assert.ThrowsAsync<RpcException>(async () =>

@@ -286,7 +286,7 @@ public sealed class RangeTests(DefaultPair pair) : ConformanceTest(pair), IClass
     }
 
     [Fact]
-    public async Task A_serializable_read_answers_alike()
+    public async Task A_serializable_read_gets_the_same_response()
     {
         await PutAll("a", "b");
         await Same(Range("a", "z", serializable: true));

@@ -88,7 +88,7 @@ public sealed class RequestSizeTests(SmallRequestPair pair) : ConformanceTest(pa
     }
 
     [Fact]
-    public async Task An_answer_may_be_larger_than_any_request()
+    public async Task A_response_may_be_larger_than_any_request()
     {
         for (var i = 0; i < 120; i++)
         {

@@ -63,7 +63,7 @@ public sealed class TransportTests(DefaultPair pair) : ConformanceTest(pair), IC
     }
 
     [Fact]
-    public async Task A_compressed_request_is_answered()
+    public async Task A_compressed_request_gets_a_response()
     {
         foreach (var server in (Server[])[Pair.Etcd, Pair.Subject])
         {
@@ -90,7 +90,7 @@ public sealed class TransportTests(DefaultPair pair) : ConformanceTest(pair), IC
     }
 
     [Fact]
-    public async Task Status_and_members_have_what_clients_look_at()
+    public async Task Status_and_members_have_the_fields_that_clients_read()
     {
         foreach (var server in (Server[])[Pair.Etcd, Pair.Subject])
         {

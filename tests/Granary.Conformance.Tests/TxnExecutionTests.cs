@@ -51,7 +51,7 @@ public sealed class TxnExecutionTests(DefaultPair pair) : ConformanceTest(pair),
     }
 
     [Fact]
-    public async Task Inner_headers_tell_the_revision_from_the_first_change_on_and_nothing_else()
+    public async Task Inner_headers_have_only_the_revision_from_the_first_change_on()
     {
         await Same(Put("a"));
         var answer = await Same(Txn(then:
@@ -140,7 +140,7 @@ public sealed class TxnExecutionTests(DefaultPair pair) : ConformanceTest(pair),
     }
 
     [Fact]
-    public async Task Ignoring_looks_for_the_key_in_the_state_before_the_txn()
+    public async Task Ignoring_reads_the_key_from_the_state_before_the_txn()
     {
         await Same(Put("a", "kept"));
         await SameError(Expected.KeyNotFound, Txn(then: [Txn(then: [Put("new", "v")]), Txn(then: [Put("other", "", ignoreValue: true)])]));
@@ -150,7 +150,7 @@ public sealed class TxnExecutionTests(DefaultPair pair) : ConformanceTest(pair),
     }
 
     [Fact]
-    public async Task An_open_ended_delete_then_a_put_of_the_same_key_begins_a_new_life()
+    public async Task An_open_ended_deletion_and_then_a_put_of_the_same_key_create_it_again()
     {
         await Same(Put("a", "1"));
         await Same(Put("a", "2"));

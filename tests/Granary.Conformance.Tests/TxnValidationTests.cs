@@ -132,7 +132,7 @@ public sealed class TxnValidationTests(DefaultPair pair) : ConformanceTest(pair)
     }
 
     [Fact]
-    public async Task Compares_are_looked_at_before_operations_and_success_before_failure_and_shapes_before_duplicates()
+    public async Task Compares_are_checked_before_operations_and_success_before_failure_and_shapes_before_duplicates()
     {
         await SameError(Expected.EmptyKey, Txn(when: [Version("", CompareResult.Equal, 0)], then: [Put("a", "v", ignoreValue: true)]));
         await SameError(Expected.ValueProvided, Txn(then: [Put("a", "v", ignoreValue: true)], otherwise: [Put("")]));

@@ -6,7 +6,7 @@ namespace Granary.Conformance.Tests;
 public sealed class WatchProgressTests(WatchProgressTests.ImpatientPair pair) : ConformanceTest(pair), IClassFixture<WatchProgressTests.ImpatientPair>
 {
     [Fact]
-    public async Task A_watcher_that_wants_progress_is_told_while_it_has_no_events_and_others_are_not()
+    public async Task Only_an_idle_watcher_that_asked_for_progress_gets_notifications()
     {
         using var watch = new PairedWatch(Pair);
         await watch.Created(new WatchCreateRequest { Key = Bytes("quiet") });
@@ -16,7 +16,7 @@ public sealed class WatchProgressTests(WatchProgressTests.ImpatientPair pair) : 
     }
 
     [Fact]
-    public async Task One_in_the_future_is_told_nothing_until_the_store_gets_there()
+    public async Task A_watcher_of_a_future_revision_gets_nothing_until_the_store_reaches_it()
     {
         using var watch = new PairedWatch(Pair);
         await watch.Created(new WatchCreateRequest { Key = Bytes("a"), ProgressNotify = true, StartRevision = Start + 2 });

@@ -109,7 +109,7 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
     }
 
     [Fact]
-    public async Task Both_events_of_one_key_at_one_revision_are_told_live_and_in_replay_and_the_last_one_alone_once_compacted_there()
+    public async Task Both_events_of_a_key_at_one_revision_are_delivered_live_and_in_replay_but_only_the_last_after_a_compaction_there()
     {
         await Write(Put("k", "old"));
         using var watch = new PairedWatch(Pair);
@@ -146,7 +146,7 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
     }
 
     [Fact]
-    public async Task Progress_is_told_on_request_only_when_nobody_on_the_stream_is_behind_or_in_the_future()
+    public async Task Requested_progress_is_sent_only_if_no_watcher_of_the_stream_lags_or_starts_in_the_future()
     {
         using var watch = new PairedWatch(Pair);
         await watch.RequestProgress();
@@ -172,7 +172,7 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
     }
 
     [Fact]
-    public async Task A_client_that_has_said_all_goes_on_watching()
+    public async Task A_client_that_has_closed_its_request_stream_keeps_watching()
     {
         using var watch = new PairedWatch(Pair);
         await watch.Created(On("a"));
@@ -182,7 +182,7 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
     }
 
     [Fact]
-    public async Task Large_responses_come_in_pieces_for_those_who_asked_and_whole_for_others()
+    public async Task Large_responses_are_fragmented_only_on_request()
     {
         var value = new string('v', 700_000);
         for (var i = 0; i < 3; i++)

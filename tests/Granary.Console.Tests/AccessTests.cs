@@ -4,7 +4,7 @@ namespace Granary.Console.Tests;
 public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
 {
     [Fact]
-    public async Task Who_signs_in_sees_what_they_may_read_and_nothing_else()
+    public async Task A_signed_in_user_sees_only_the_permitted_keys()
     {
         await Put(("app/color", "blue"), ("app/size", "7"), ("secret/key", "x"), ("single", "one"));
         await Users();
@@ -32,7 +32,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_role_is_made_and_given_and_the_question_what_one_may_do_is_answered()
+    public async Task A_role_is_created_and_granted_and_the_effective_permissions_are_shown()
     {
         await Users();
         var page = await Open("#/access");
@@ -73,7 +73,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_refusal_that_comes_late_signs_nobody_out()
+    public async Task A_late_rejection_does_not_sign_the_user_out()
     {
         var page = await SignedInBeforeARestart();
 
@@ -95,7 +95,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
             await route.FulfillAsync(new RouteFulfillOptions { Response = refusal });
         });
         await Refresh(page);
-        await held.Task.WaitAsync(Generous, Stop);
+        await held.Task.WaitAsync(Generous, Cancellation);
         await Refresh(page);
         await SignIn(page, "root", "roots");
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);
@@ -115,8 +115,8 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         var page = await Open("");
         await SignIn(page, "root", "roots");
         await Assertions.Expect(page.GetByRole(AriaRole.Banner).GetByText("Signed in as root", new LocatorGetByTextOptions { Exact = true })).ToBeVisibleAsync();
-        await Server.Kill(Stop);
-        await Server.StartAgain(Stop);
+        await Server.Kill(Cancellation);
+        await Server.StartAgain(Cancellation);
         return page;
     }
 

@@ -11,7 +11,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
     private static readonly HttpClient Http = new();
 
     [Fact]
-    public async Task What_has_happened_is_told_and_drawn_and_goes_on()
+    public async Task Past_activity_is_reported_drawn_and_updated()
     {
         var page = await Open("#/charts");
         await Assertions.Expect(page.GetByTestId("most-memory")).ToHaveTextAsync(new Regex("MiB"));
@@ -19,8 +19,8 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
         await Put([.. Enumerable.Range(0, 50).Select(static i => ($"k/{i}", "v"))]);
         for (var i = 0; i < 50; i++)
         {
-            await Client.PutAsync("k", $"{i}", cancellationToken: Stop);
-            await Client.GetAsync("k", cancellationToken: Stop);
+            await Client.PutAsync("k", $"{i}", cancellationToken: Cancellation);
+            await Client.GetAsync("k", cancellationToken: Cancellation);
         }
 
         // The page updates by itself with the next sample.
@@ -51,11 +51,11 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    public async Task Only_who_has_the_role_root_is_told_where_there_are_users()
+    public async Task With_authentication_only_the_root_role_gets_a_response()
     {
         foreach (var command in (string[])["user add root:roots", "user grant-role root root", "user add ann:anns", "auth enable"])
         {
-            var done = await Tool.Etcdctl(Server, Stop, command.Split(' '));
+            var done = await Tool.Etcdctl(Server, Cancellation, command.Split(' '));
             Assert.True(done.ExitCode == 0, done.All);
         }
 
@@ -83,7 +83,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
     private static ILocator Line(IPage page, string series) => page.GetByTestId($"line-{series}");
 
     private async Task<JsonElement> History(string query) =>
-        JsonSerializer.Deserialize<JsonElement>(await PlainHttp.Get($"{Server.Address}/console/history{query}", Stop));
+        JsonSerializer.Deserialize<JsonElement>(await PlainHttp.Get($"{Server.Address}/console/history{query}", Cancellation));
 
     private static double Most(JsonElement history, string series) => history.GetProperty("series").GetProperty(series).EnumerateArray()
         .Where(static value => value.ValueKind == JsonValueKind.Number).Max(static value => value.GetDouble());
@@ -91,8 +91,8 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
     private async Task<string> Token(string name, string password)
     {
         using var answer = await Http.PostAsync(
-            $"{Server.Address}/v3/auth/authenticate", new StringContent(JsonSerializer.Serialize(new { name, password })), Stop);
-        return JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Stop)).GetProperty("token").GetString()!;
+            $"{Server.Address}/v3/auth/authenticate", new StringContent(JsonSerializer.Serialize(new { name, password })), Cancellation);
+        return JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Cancellation)).GetProperty("token").GetString()!;
     }
 
     /// <summary>The status of a response, and its message if it is a JSON error.</summary>
@@ -104,11 +104,11 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
             request.Headers.TryAddWithoutValidation("Authorization", token);
         }
 
-        using var answer = await Http.SendAsync(request, Stop);
+        using var answer = await Http.SendAsync(request, Cancellation);
         Assert.Contains("default-src 'none'", Assert.Single(answer.Headers.GetValues("Content-Security-Policy")), StringComparison.Ordinal);
         var isJson = answer.Content.Headers.ContentType?.MediaType == "application/json";
         return (answer.StatusCode, isJson && !answer.IsSuccessStatusCode
-            ? JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Stop)).GetProperty("message").GetString()
+            ? JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Cancellation)).GetProperty("message").GetString()
             : null);
     }
 }

@@ -10,12 +10,12 @@ public sealed class ChildrenTests
 {
     private static readonly HttpClient Http = new();
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Page_by_page_there_is_each_key_and_each_folder_once()
     {
-        await using var server = await Server.Start(Product.Granary, Stop, "--engine", "memory");
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--engine", "memory");
         await using var client = new GranaryClient(server.Address);
         var seed = Seeds.Next();
         var random = new Random(seed);
@@ -24,7 +24,7 @@ public sealed class ChildrenTests
             .Select(_ => Enumerable.Range(0, random.Next(1, 7)).Select(_ => letters[random.Next(letters.Length)]).ToArray()).ToList();
         foreach (var key in keys)
         {
-            await client.PutAsync(key, "v", cancellationToken: Stop);
+            await client.PutAsync(key, "v", cancellationToken: Cancellation);
         }
 
         foreach (var separator in (byte[][])[[], [(byte)'/'], [0xff], [(byte)'a', (byte)'b']])
@@ -48,20 +48,20 @@ public sealed class ChildrenTests
     }
 
     [Fact]
-    public async Task It_tells_nobody_what_they_may_not_read_and_refuses_what_means_nothing()
+    public async Task It_hides_keys_that_the_user_may_not_read_and_rejects_invalid_requests()
     {
-        await using var server = await Server.Start(Product.Granary, Stop, "--engine", "memory");
-        Assert.Equal(HttpStatusCode.MethodNotAllowed, (await Http.GetAsync($"{server.Address}/console/children", Stop)).StatusCode);
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--engine", "memory");
+        Assert.Equal(HttpStatusCode.MethodNotAllowed, (await Http.GetAsync($"{server.Address}/console/children", Cancellation)).StatusCode);
         foreach (var (query, body) in ((string, string)[])
             [("depth=0&separator=Lw==", "{"), ("depth=0&separator=Lw==", ""), ("depth=99999999999&separator=Lw==", """{"key":"YQ=="}"""), ("depth=0&separator=%", """{"key":"YQ=="}""")])
         {
-            using var answer = await Http.PostAsync($"{server.Address}/console/children?{query}", new StringContent(body), Stop);
+            using var answer = await Http.PostAsync($"{server.Address}/console/children?{query}", new StringContent(body), Cancellation);
             Assert.Equal((query, body, HttpStatusCode.BadRequest), (query, body, answer.StatusCode));
         }
 
         foreach (var command in (string[])["user add root:roots", "user grant-role root root", "auth enable"])
         {
-            await Tool.Etcdctl(server, Stop, command.Split(' '));
+            await Tool.Etcdctl(server, Cancellation, command.Split(' '));
         }
 
         var (status, refusal) = await Invoke(server, [0], [0], 0, [(byte)'/'], 10);
@@ -80,7 +80,7 @@ public sealed class ChildrenTests
         using var answer = await Http.PostAsync(
             $"{server.Address}/console/children?depth={depth}&separator={Uri.EscapeDataString(Convert.ToBase64String(separator))}",
             new StringContent(body, Encoding.UTF8, "application/json"),
-            Stop);
-        return (answer.StatusCode, JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Stop)));
+            Cancellation);
+        return (answer.StatusCode, JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Cancellation)));
     }
 }

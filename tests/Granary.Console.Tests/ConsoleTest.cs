@@ -14,7 +14,7 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
     private GranaryClient? _client;
     private Daemon? _companion;
 
-    private protected static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private protected static BrowserNewContextOptions Laptop => new() { ViewportSize = new ViewportSize { Width = 1366, Height = 768 } };
 
@@ -38,7 +38,7 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
     {
         _server = Server.NotStarted(Product.Granary, Flags);
         _companion = await StartCompanion();
-        await _server.StartAgain(Stop);
+        await _server.StartAgain(Cancellation);
         _client = new GranaryClient(_server.Address);
     }
 
@@ -83,7 +83,7 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 
     private protected async Task Put(params (string Key, string Value)[] pairs)
     {
-        await Parallel.ForEachAsync(pairs.Chunk(100), new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = Stop }, async (chunk, stop) =>
+        await Parallel.ForEachAsync(pairs.Chunk(100), new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = Cancellation }, async (chunk, stop) =>
             await Client.Txn().Then([.. chunk.Select(static pair => Op.Put(pair.Key, pair.Value))]).CommitAsync(stop));
     }
 
@@ -98,7 +98,7 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
             "role grant-permission readers read app/ --prefix", "role grant-permission readers read single", "auth enable",
         ])
         {
-            var done = await Tool.Etcdctl(Server, Stop, command.Split(' '));
+            var done = await Tool.Etcdctl(Server, Cancellation, command.Split(' '));
             Assert.True(done.ExitCode == 0, done.All);
         }
     }

@@ -10,15 +10,15 @@ public sealed class DegradedClusterTests(Browser browser) : ConsoleTest(browser)
         await using var group = new RaftGroup(Product.Granary, "--election-timeout=5000");
         var witness = group.Prepare(3)[2];
         witness.Flags.Add("--witness");
-        await group.StartAll(Stop);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        await group.StartAll(Cancellation);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var follower = group.Servers.First(server => server != leader);
         var page = await Blank(Laptop);
         await page.GotoAsync($"{leader.Address}/console/#/cluster");
 
         await KillAndAssertDegraded(witness);
         await Assertions.Expect(Button(page, "Make leader")).ToHaveCountAsync(1);
-        await witness.StartAgain(Stop);
+        await witness.StartAgain(Cancellation);
 
         await KillAndAssertDegraded(follower);
         await Assertions.Expect(Button(page, "Make leader")).ToHaveCountAsync(0);
@@ -27,7 +27,7 @@ public sealed class DegradedClusterTests(Browser browser) : ConsoleTest(browser)
         async Task KillAndAssertDegraded(Server member)
         {
             await Assertions.Expect(page.Locator("p.good")).ToContainTextAsync("This server is healthy");
-            await member.Kill(Stop);
+            await member.Kill(Cancellation);
             await Assertions.Expect(page.GetByText($"1 of 3 members does not respond ({member.MemberName})")).ToBeVisibleAsync();
             await Assertions.Expect(page.Locator("p.good")).ToHaveCountAsync(0);
         }

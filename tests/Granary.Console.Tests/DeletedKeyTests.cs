@@ -10,10 +10,10 @@ public sealed class DeletedKeyTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(page.GetByText("It has no earlier versions.")).ToBeVisibleAsync();
 
         await Put(("k", "first"));
-        await Client.DeleteAsync("k", cancellationToken: Stop);
+        await Client.DeleteAsync("k", cancellationToken: Cancellation);
         await Put(("k", "second"));
         await Put(("k", "third"));
-        await Client.DeleteAsync("k", cancellationToken: Stop);
+        await Client.DeleteAsync("k", cancellationToken: Cancellation);
         await Put(("other", "v"));
         await page.ReloadAsync();
         await Assertions.Expect(page.GetByText("It was deleted at revision 6.")).ToBeVisibleAsync();
@@ -23,7 +23,7 @@ public sealed class DeletedKeyTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(page.GetByText("It was deleted at revision 3.")).ToBeVisibleAsync();
         await Assertions.Expect(page.GetByLabel("Differences")).ToContainTextAsync("+ first");
 
-        await Client.CompactAsync(7, cancellationToken: Stop);
+        await Client.CompactAsync(7, cancellationToken: Cancellation);
         await Button(page.Locator(".one-key"), "Show latest").ClickAsync();
         await Assertions.Expect(page.GetByText("no earlier versions since the compaction at revision 7")).ToBeVisibleAsync();
     }

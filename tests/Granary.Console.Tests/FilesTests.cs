@@ -8,7 +8,7 @@ public sealed class FilesTests
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { AllowAutoRedirect = false });
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
@@ -17,7 +17,7 @@ public sealed class FilesTests
         await using var server = await Start();
         using var index = await Get(server, "/console/", "br");
         Assert.Equal(("text/html", "br", "no-cache"), (index.Content.Headers.ContentType!.MediaType, Assert.Single(index.Content.Headers.ContentEncoding), index.Headers.CacheControl!.ToString()));
-        var html = await PlainHttp.Get($"{server.Address}/console/", Stop);
+        var html = await PlainHttp.Get($"{server.Address}/console/", Cancellation);
         var assets = Regex.Matches(html, "(?:src|href)=\"\\./(assets/[^\"]+)\"").Select(static match => match.Groups[1].Value).ToList();
         Assert.Equal(3, assets.Count);
         var bytes = index.Content.Headers.ContentLength!.Value;
@@ -41,21 +41,21 @@ public sealed class FilesTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task Who_has_a_file_is_not_sent_it_again_and_HEAD_has_no_body()
+    public async Task A_cached_file_is_not_sent_again_and_HEAD_has_no_body()
     {
         await using var server = await Start();
         using var first = await Get(server, "/console/", "identity");
         using var again = new HttpRequestMessage(HttpMethod.Get, $"{server.Address}/console/");
         again.Headers.IfNoneMatch.Add(first.Headers.ETag!);
-        using var same = await Http.SendAsync(again, Stop);
+        using var same = await Http.SendAsync(again, Cancellation);
         Assert.Equal(HttpStatusCode.NotModified, same.StatusCode);
-        using var head = await Http.SendAsync(new HttpRequestMessage(HttpMethod.Head, $"{server.Address}/console/"), Stop);
+        using var head = await Http.SendAsync(new HttpRequestMessage(HttpMethod.Head, $"{server.Address}/console/"), Cancellation);
         Assert.Equal((HttpStatusCode.OK, first.Content.Headers.ContentLength), (head.StatusCode, head.Content.Headers.ContentLength));
-        Assert.Empty(await head.Content.ReadAsByteArrayAsync(Stop));
+        Assert.Empty(await head.Content.ReadAsByteArrayAsync(Cancellation));
     }
 
     [Fact]
-    public async Task Every_answer_says_that_nothing_else_may_be_loaded_or_run()
+    public async Task Every_response_forbids_loading_or_running_anything_else()
     {
         await using var server = await Start();
         foreach (var (path, status) in ((string, HttpStatusCode)[])
@@ -81,7 +81,7 @@ public sealed class FilesTests
     public async Task It_takes_nothing()
     {
         await using var server = await Start();
-        using var answer = await Http.PostAsync($"{server.Address}/console/", new StringContent(""), Stop);
+        using var answer = await Http.PostAsync($"{server.Address}/console/", new StringContent(""), Cancellation);
         Assert.Equal(HttpStatusCode.MethodNotAllowed, answer.StatusCode);
     }
 
@@ -102,25 +102,25 @@ public sealed class FilesTests
     public async Task Without_the_gateway_it_says_what_is_missing()
     {
         await using var server = await Start("--enable-grpc-gateway=false");
-        Assert.Contains("--enable-grpc-gateway", await PlainHttp.Get($"{server.Address}/console/", Stop), StringComparison.Ordinal);
+        Assert.Contains("--enable-grpc-gateway", await PlainHttp.Get($"{server.Address}/console/", Cancellation), StringComparison.Ordinal);
     }
 
     [Theory]
     [Trait(Tier.Name, Tier.Full)]
     [InlineData("--console-read-only", "true")]
     [InlineData("--console-read-only=false", "false")]
-    public async Task The_page_is_told_whether_it_may_write(string flag, string told)
+    public async Task The_page_knows_whether_it_may_write(string flag, string told)
     {
         await using var server = await Start(flag);
-        Assert.StartsWith($$"""{"readOnly":{{told}},"version":""", await PlainHttp.Get($"{server.Address}/console/settings.json", Stop), StringComparison.Ordinal);
+        Assert.StartsWith($$"""{"readOnly":{{told}},"version":""", await PlainHttp.Get($"{server.Address}/console/settings.json", Cancellation), StringComparison.Ordinal);
     }
 
-    private static Task<Server> Start(params string[] flags) => Server.Start(Product.Granary, Stop, ["--engine", "memory", .. flags]);
+    private static Task<Server> Start(params string[] flags) => Server.Start(Product.Granary, Cancellation, ["--engine", "memory", .. flags]);
 
     private static async Task<HttpResponseMessage> Get(Server server, string path, string coding)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, server.Address + path);
         request.Headers.AcceptEncoding.ParseAdd(coding);
-        return await Http.SendAsync(request, Stop);
+        return await Http.SendAsync(request, Cancellation);
     }
 }

@@ -16,7 +16,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
     private string Dashboard => $"{Server.Address}/console/grains/";
 
     [Fact]
-    public async Task Who_has_the_role_root_sees_it_until_they_sign_out()
+    public async Task A_user_with_the_root_role_sees_it_until_the_sign_out()
     {
         await Users();
         var page = await Open("#/cluster");
@@ -30,11 +30,11 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         // The cookie is not valid as a token.
         using var read = new HttpRequestMessage(HttpMethod.Post, $"{Server.Address}/v3/kv/range") { Content = JsonContent.Create(new { key = Base64("a") }) };
         read.Headers.TryAddWithoutValidation("Authorization", cookie.Value);
-        using var refused = await Http.SendAsync(read, Stop);
+        using var refused = await Http.SendAsync(read, Cancellation);
         Assert.Equal(HttpStatusCode.Unauthorized, refused.StatusCode);
 
         await Button(page, "Sign out").ClickAsync();
-        await Eventually.Holds("the cookie is gone", async () => (await page.Context.CookiesAsync()).Count == 0, Generous, Stop);
+        await Eventually.Holds("the cookie is gone", async () => (await page.Context.CookiesAsync()).Count == 0, Generous, Cancellation);
         await dashboard.ReloadAsync();
         await dashboard.GetByText(Refusal).WaitForAsync();
         Assert.Equal(HttpStatusCode.Forbidden, await Invoke(cookie.Name, cookie.Value));
@@ -61,7 +61,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
     }
 
     [Fact]
-    public async Task Who_comes_after_root_does_not_get_what_root_left_open()
+    public async Task The_user_after_root_does_not_see_the_views_that_root_left_open()
     {
         await Users();
         var page = await Open("#/cluster");
@@ -73,7 +73,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         await page.GotoAsync($"{Server.Address}/console/#/keys");
         await page.ReloadAsync();
         await SignIn(page, "ann", "anns");
-        await Eventually.Holds("the cookie is gone", async () => (await page.Context.CookiesAsync()).Count == 0, Generous, Stop);
+        await Eventually.Holds("the cookie is gone", async () => (await page.Context.CookiesAsync()).Count == 0, Generous, Cancellation);
         Assert.Equal(HttpStatusCode.Forbidden, await Invoke(left.Name, left.Value));
     }
 
@@ -81,13 +81,13 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
     public async Task It_ends_with_the_role()
     {
         await Users();
-        Assert.Equal(0, (await Tool.Etcdctl(Server, Stop, "--user", "root:roots", "user", "grant-role", "ann", "root")).ExitCode);
+        Assert.Equal(0, (await Tool.Etcdctl(Server, Cancellation, "--user", "root:roots", "user", "grant-role", "ann", "root")).ExitCode);
         var page = await Open("#/cluster");
         await SignIn(page, "ann", "anns");
         await GrainDashboard(page).WaitForAsync();
         var cookie = Assert.Single(await page.Context.CookiesAsync());
         Assert.Equal(HttpStatusCode.OK, await Invoke(cookie.Name, cookie.Value));
-        Assert.Equal(0, (await Tool.Etcdctl(Server, Stop, "--user", "root:roots", "user", "revoke-role", "ann", "root")).ExitCode);
+        Assert.Equal(0, (await Tool.Etcdctl(Server, Cancellation, "--user", "root:roots", "user", "revoke-role", "ann", "root")).ExitCode);
         Assert.Equal(HttpStatusCode.Forbidden, await Invoke(cookie.Name, cookie.Value));
     }
 
@@ -99,7 +99,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, Dashboard + "DashboardCounters");
         request.Headers.Add("Cookie", $"{cookie}={value}");
-        using var answer = await Http.SendAsync(request, Stop);
+        using var answer = await Http.SendAsync(request, Cancellation);
         return answer.StatusCode;
     }
 

@@ -16,9 +16,9 @@ public sealed class GrainDashboardTests(Browser browser) : ConsoleTest(browser)
     private protected override string[] Flags => ["--engine", "memory", "--enable-grain-dashboard"];
 
     [Fact]
-    public async Task It_opens_from_the_console_shows_the_grains_and_calls_nobody_else()
+    public async Task It_opens_from_the_console_shows_the_grains_and_calls_no_other_host()
     {
-        await Client.PutAsync("a", "1", cancellationToken: Stop);
+        await Client.PutAsync("a", "1", cancellationToken: Cancellation);
         var page = await Open("#/cluster");
         var called = new ConcurrentQueue<string>();
         page.Context.Request += (_, request) => called.Enqueue(request.Url);
@@ -29,7 +29,7 @@ public sealed class GrainDashboardTests(Browser browser) : ConsoleTest(browser)
             await dashboard.GetByText(shown).First.WaitForAsync();
         }
 
-        await Eventually.Holds("it asks for its figures", () => Task.FromResult(called.Contains($"{Server.Address}/console/grains/ClusterStats")), Generous, Stop);
+        await Eventually.Holds("it asks for its figures", () => Task.FromResult(called.Contains($"{Server.Address}/console/grains/ClusterStats")), Generous, Cancellation);
         Assert.All(called, url => Assert.True(url.StartsWith(Server.Address + "/", StringComparison.Ordinal) || url.StartsWith("data:", StringComparison.Ordinal), url));
     }
 }

@@ -68,13 +68,13 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task The_newest_tree_goes_on_though_its_revision_is_compacted()
+    public async Task The_latest_tree_continues_although_its_revision_is_compacted()
     {
         await Put(("a/1", "1"), ("b/2", "2"));
         var page = await Open("");
         await Row(page, "a/").WaitForAsync();
         await Put(("b/3", "3"), ("c", "4"));
-        await Client.CompactAsync((await Client.GetStatusAsync(Stop)).Revision, cancellationToken: Stop);
+        await Client.CompactAsync((await Client.GetStatusAsync(Cancellation)).Revision, cancellationToken: Cancellation);
         await Row(page, "b/").ClickAsync();
         await Row(page, "3").WaitForAsync();
         await Row(page, "c").WaitForAsync();
@@ -133,7 +133,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task Of_a_million_keys_the_first_are_there_at_once_and_a_folder_of_100000_children_comes_by_pages()
+    public async Task The_first_of_a_million_keys_appear_immediately_and_a_folder_of_100000_children_is_paged()
     {
         await Put([.. Enumerable.Range(0, 100_000).Select(static i => ($"flat/{i:D6}", "v"))]);
         await Put([.. Enumerable.Range(0, 900_000).Select(static i => ($"teams/{i % 400:D3}/{i}", "v"))]);
@@ -179,7 +179,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
                 return await page.GetByRole(AriaRole.Treeitem).Filter(new LocatorFilterOptions { HasText = name }).CountAsync() > 0;
             },
             Generous,
-            Stop);
+            Cancellation);
     }
 
     private static async Task<long> Opened(IPage page, string folder, string first) => long.Parse(
@@ -198,7 +198,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task Of_two_who_edit_a_key_the_second_is_told()
+    public async Task The_second_of_two_concurrent_editors_of_a_key_is_notified()
     {
         await Put(("shared", "old"));
         var first = await Open("#/keys?key=shared");
@@ -216,7 +216,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
         await Button(second, "Save").ClickAsync();
         await Assertions.Expect(Dialog(second)).ToContainTextAsync("Conflict: another client");
         await Assertions.Expect(Dialog(second)).ToContainTextAsync("of the first");
-        Assert.Equal("of the first", (await Client.GetAsync("shared", cancellationToken: Stop))!.Value.ToString());
+        Assert.Equal("of the first", (await Client.GetAsync("shared", cancellationToken: Cancellation))!.Value.ToString());
         await Assertions.Expect(Dialog(second).GetByRole(AriaRole.Textbox)).ToHaveValueAsync("of the second");
         await Button(second, "Overwrite").ClickAsync();
         await Assertions.Expect(Dialog(second)).ToHaveCountAsync(0);
@@ -236,7 +236,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
         await Button(page, "Delete").ClickAsync();
         await Button(Dialog(page), "Delete").ClickAsync();
         await Assertions.Expect(page.GetByRole(AriaRole.Treeitem)).ToHaveCountAsync(0);
-        Assert.Null(await Client.GetAsync("made/here", cancellationToken: Stop));
+        Assert.Null(await Client.GetAsync("made/here", cancellationToken: Cancellation));
     }
 
     [Fact]
@@ -258,7 +258,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(page.GetByText("as of revision 2", new PageGetByTextOptions { Exact = true })).ToBeVisibleAsync();
         await page.GetByRole(AriaRole.Tab, new PageGetByRoleOptions { Name = "Value" }).ClickAsync();
         await Assertions.Expect(page.GetByLabel("Value as text")).ToContainTextAsync("red");
-        await Client.CompactAsync(4, cancellationToken: Stop);
+        await Client.CompactAsync(4, cancellationToken: Cancellation);
         await Button(page, "Refresh").ClickAsync();
         await Assertions.Expect(Row(page, "This revision has been compacted.")).ToBeVisibleAsync();
     }

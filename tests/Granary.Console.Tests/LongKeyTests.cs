@@ -18,7 +18,7 @@ public sealed class LongKeyTests(Browser browser) : ConsoleTest(browser)
                 return await table.IsVisibleAsync();
             },
             Generous,
-            Stop);
+            Cancellation);
         Assert.Equal(0, await table.EvaluateAsync<int>("table => table.parentElement.scrollWidth - table.parentElement.clientWidth"));
     }
 

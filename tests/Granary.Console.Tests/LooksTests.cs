@@ -18,7 +18,7 @@ public sealed class LooksTests(Browser browser) : ConsoleTest(browser)
     public async Task No_view_has_a_finding_of_axe(ColorScheme scheme)
     {
         await Fill();
-        var axe = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "src", "Granary.Console", "node_modules", "axe-core", "axe.min.js"), Stop);
+        var axe = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "src", "Granary.Console", "node_modules", "axe-core", "axe.min.js"), Cancellation);
         var page = await Open("", new BrowserNewContextOptions { ColorScheme = scheme });
         foreach (var (view, shown) in Views)
         {
@@ -48,7 +48,7 @@ public sealed class LooksTests(Browser browser) : ConsoleTest(browser)
 
     private async Task Fill()
     {
-        var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Stop);
-        await Client.PutAsync("app/color", """{"color":"blue"}""", new PutOptions { LeaseId = lease.Id }, cancellationToken: Stop);
+        var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Cancellation);
+        await Client.PutAsync("app/color", """{"color":"blue"}""", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
     }
 }

@@ -21,22 +21,22 @@ public sealed class OtherOriginTests(Browser browser)
         }
         """;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task It_writes_only_where_cors_names_it()
     {
         // A page without a policy, on another port of this machine.
-        await using var other = await Server.Start(Product.Granary, Stop, "--engine", "memory");
+        await using var other = await Server.Start(Product.Granary, Cancellation, "--engine", "memory");
         await using var window = await browser.Window();
         var page = await window.NewPageAsync();
         await page.GotoAsync($"{other.Address}/version");
 
-        await using var closed = await Server.Start(Product.Granary, Stop, "--engine", "memory");
+        await using var closed = await Server.Start(Product.Granary, Cancellation, "--engine", "memory");
         Assert.Contains("--cors", await page.EvaluateAsync<string>(Write, closed.Address), StringComparison.Ordinal);
         Assert.Empty(await Keys(closed));
 
-        await using var open = await Server.Start(Product.Granary, Stop, "--engine", "memory", "--cors", other.Address);
+        await using var open = await Server.Start(Product.Granary, Cancellation, "--engine", "memory", "--cors", other.Address);
         Assert.Contains("\"revision\"", await page.EvaluateAsync<string>(Write, open.Address), StringComparison.Ordinal);
         Assert.Equal(["blind", "read", "socket"], await Keys(open));
     }
@@ -44,6 +44,6 @@ public sealed class OtherOriginTests(Browser browser)
     private static async Task<IEnumerable<string>> Keys(Server server)
     {
         await using var client = new GranaryClient(server.Address);
-        return [.. (await client.RangeAsync(KeyRange.All, cancellationToken: Stop)).KeyValues.Select(static pair => pair.Key.ToString())];
+        return [.. (await client.RangeAsync(KeyRange.All, cancellationToken: Cancellation)).KeyValues.Select(static pair => pair.Key.ToString())];
     }
 }

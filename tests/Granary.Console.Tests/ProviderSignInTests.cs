@@ -40,14 +40,14 @@ public class ProviderSignInTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(Dialog(page)).ToContainTextAsync($"{Name} has no role");
 
         await AuthSetup.AsRoot(
-            Server, Stop, "user add oidc-group:corp:admins --no-password", "user grant-role oidc-group:corp:admins root");
+            Server, Cancellation, "user add oidc-group:corp:admins --no-password", "user grant-role oidc-group:corp:admins root");
         var admin = await OpenProvider("#/access");
         await LogIn(admin, "admin");
         await Button(admin, "Add rule").ClickAsync();
         await Dialog(admin).GetByLabel("Name").FillAsync(Name);
         await Button(Dialog(admin), "Add").ClickAsync();
         await Button(admin, $"Delete {Name}").WaitForAsync();
-        await AuthSetup.AsRoot(Server, Stop, $"user grant-role {Name} app");
+        await AuthSetup.AsRoot(Server, Cancellation, $"user grant-role {Name} app");
 
         // The provider remembers the login.
         await Button(page, "Sign in with corp").ClickAsync();
@@ -81,11 +81,11 @@ public class ProviderSignInTests(Browser browser) : ConsoleTest(browser)
 
     private protected override async Task<Daemon?> StartCompanion()
     {
-        var modules = await Repository.Tool("get-npm-package", Stop, "oidc-provider", "9.16.1");
+        var modules = await Repository.Tool("get-npm-package", Cancellation, "oidc-provider", "9.16.1");
         var script = Path.Combine(Repository.Root, "tests", "Granary.Console.Tests", "oidc-provider.mjs");
         var provider = new Daemon(Tool.Start("node", [script, modules, _issuer, RedirectUri]));
         await Eventually.Holds(
-            "the provider listens", () => Task.FromResult(provider.HasExited || provider.Lines.Contains("listening")), Extended, Stop);
+            "the provider listens", () => Task.FromResult(provider.HasExited || provider.Lines.Contains("listening")), Extended, Cancellation);
         Assert.False(provider.HasExited, string.Join('\n', provider.Lines));
         return provider;
     }
@@ -98,12 +98,12 @@ public class ProviderSignInTests(Browser browser) : ConsoleTest(browser)
 
     private async Task Enable()
     {
-        await AuthSetup.Enable(Server, Stop, "oidc-group:corp:readers");
+        await AuthSetup.Enable(Server, Cancellation, "oidc-group:corp:readers");
         await Eventually.Holds(
             "the server has discovered the provider",
-            async () => (await PlainHttp.Get(AddressOf("settings.json"), Stop)).Contains($"{_issuer}/token", StringComparison.Ordinal),
+            async () => (await PlainHttp.Get(AddressOf("settings.json"), Cancellation)).Contains($"{_issuer}/token", StringComparison.Ordinal),
             Generous,
-            Stop);
+            Cancellation);
     }
 
     private async Task<IPage> OpenProvider(string view)

@@ -12,8 +12,8 @@ public sealed class ReadOnlyTests(Browser browser) : ConsoleTest(browser)
     [Fact]
     public async Task Nothing_that_writes_is_offered()
     {
-        var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Stop);
-        await Client.PutAsync("k", "v", new PutOptions { LeaseId = lease.Id }, cancellationToken: Stop);
+        var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Cancellation);
+        await Client.PutAsync("k", "v", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
         var page = await Open("");
         foreach (var (view, shown) in Views)
         {

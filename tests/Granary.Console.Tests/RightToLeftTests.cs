@@ -14,11 +14,11 @@ public sealed class RightToLeftTests(Browser browser) : ConsoleTest(browser)
     ];
 
     [Fact]
-    public async Task Every_view_fits_its_window_and_a_key_turns_nothing_around_beside_it()
+    public async Task Every_view_fits_its_window_and_a_key_does_not_reverse_the_text_next_to_it()
     {
-        var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Stop);
-        await Client.PutAsync(Mixed, """{"لون":"أزرق"}""", new PutOptions { LeaseId = lease.Id }, cancellationToken: Stop);
-        await Client.PutAsync($"قفل/{lease.Id:x}", "من ينتظر", new PutOptions { LeaseId = lease.Id }, cancellationToken: Stop);
+        var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Cancellation);
+        await Client.PutAsync(Mixed, """{"لون":"أزرق"}""", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
+        await Client.PutAsync($"قفل/{lease.Id:x}", "من ينتظر", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
         await Put((Arabic, "1"), ("plain", "2"));
         var page = await Open("", new BrowserNewContextOptions { ViewportSize = new ViewportSize { Width = 1280, Height = 800 } });
         await page.EvaluateAsync("() => { document.documentElement.dir = 'rtl'; }");

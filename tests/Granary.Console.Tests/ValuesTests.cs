@@ -16,8 +16,8 @@ public sealed class ValuesTests(Browser browser) : ConsoleTest(browser)
     public async Task A_value_is_shown_in_the_form_that_says_most_and_in_the_others()
     {
         await Put(("json", """{"color":"blue","sizes":[1,2]}"""), ("text", "two\nlines"), ("empty", ""));
-        await Client.PutAsync("binary", new byte[] { 0, 1, 0xff }, cancellationToken: Stop);
-        await Client.PutAsync("object", ConfigMap, cancellationToken: Stop);
+        await Client.PutAsync("binary", new byte[] { 0, 1, 0xff }, cancellationToken: Cancellation);
+        await Client.PutAsync("object", ConfigMap, cancellationToken: Cancellation);
         var page = await Open("");
         var panel = page.GetByRole(AriaRole.Tabpanel);
         await Shown("json", "sizes: [ 2 ]");
@@ -50,7 +50,7 @@ public sealed class ValuesTests(Browser browser) : ConsoleTest(browser)
     [InlineData("line\\x0abreak\\x09tab 7")]
     [InlineData("grün")]
     [InlineData("\\xc3(\\x801")]
-    public async Task What_is_copied_does_in_a_shell_what_the_page_does(string shown)
+    public async Task A_copied_command_does_in_a_shell_what_the_page_does(string shown)
     {
         var page = await Open("");
         await Button(page, "New key").ClickAsync();
@@ -59,12 +59,12 @@ public sealed class ValuesTests(Browser browser) : ConsoleTest(browser)
         await Button(page, "Create").ClickAsync();
         await page.GetByRole(AriaRole.Tabpanel).WaitForAsync();
         await Button(page, "Copy as…").ClickAsync();
-        var made = Assert.Single((await Client.RangeAsync(KeyRange.All, cancellationToken: Stop)).KeyValues);
+        var made = Assert.Single((await Client.RangeAsync(KeyRange.All, cancellationToken: Cancellation)).KeyValues);
         foreach (var name in (string[])["etcdctl put", "curl put"])
         {
-            await Client.DeleteAsync(made.Key, cancellationToken: Stop);
+            await Client.DeleteAsync(made.Key, cancellationToken: Cancellation);
             await Run(name);
-            var again = Assert.Single((await Client.RangeAsync(KeyRange.All, cancellationToken: Stop)).KeyValues);
+            var again = Assert.Single((await Client.RangeAsync(KeyRange.All, cancellationToken: Cancellation)).KeyValues);
             Assert.Equal((made.Key, "it's a\nvalue"), (again.Key, again.Value.ToString()));
         }
 
@@ -74,7 +74,7 @@ public sealed class ValuesTests(Browser browser) : ConsoleTest(browser)
         async Task<string> Run(string name)
         {
             var command = await page.GetByRole(AriaRole.Listitem).Filter(new LocatorFilterOptions { HasText = name }).Locator("code").InnerTextAsync();
-            var done = await Tool.End(Tool.Start("bash", ["-c", command], ("PATH", $"{Path.GetDirectoryName(EtcdBinaries.Etcdctl)}:{Environment.GetEnvironmentVariable("PATH")}")), Stop);
+            var done = await Tool.End(Tool.Start("bash", ["-c", command], ("PATH", $"{Path.GetDirectoryName(EtcdBinaries.Etcdctl)}:{Environment.GetEnvironmentVariable("PATH")}")), Cancellation);
             Assert.True(done.ExitCode == 0, $"{command}\n{done.All}");
             return done.Output;
         }

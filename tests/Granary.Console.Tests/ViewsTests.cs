@@ -13,7 +13,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         var page = await Open("#/live?prefix=live/");
         await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("watching");
         await Put(("live/a", "new"), ("elsewhere", "y"), ("live/b", "made"));
-        await Client.DeleteAsync("live/b", cancellationToken: Stop);
+        await Client.DeleteAsync("live/b", cancellationToken: Cancellation);
         await Assertions.Expect(Changes(page)).ToHaveTextAsync([new Regex("deletelive/b"), new Regex("createlive/bmade"), new Regex("putlive/anew")]);
         await Button(page, "live/a").ClickAsync();
         await Assertions.Expect(page.GetByLabel("Differences")).ToContainTextAsync("− old");
@@ -45,7 +45,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         for (var round = 0; round < 100; round++)
         {
             await Put([.. Enumerable.Range(0, 50).Select(i => ($"burst/{i}", $"{round}"))]);
-            await timer.WaitForNextTickAsync(Stop);
+            await timer.WaitForNextTickAsync(Cancellation);
         }
 
         await Assertions.Expect(page.GetByTestId("total")).ToHaveTextAsync("5,000 total");
@@ -102,8 +102,8 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
     [Fact]
     public async Task A_lease_says_what_it_holds_and_is_revoked()
     {
-        var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Stop);
-        await Client.PutAsync("held", "by a lease", new PutOptions { LeaseId = lease.Id }, cancellationToken: Stop);
+        var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Cancellation);
+        await Client.PutAsync("held", "by a lease", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
         var page = await Open("#/leases");
         await page.GetByRole(AriaRole.Link, new PageGetByRoleOptions { Name = "held" }).ClickAsync();
         await Assertions.Expect(page.GetByText(new Regex("of 10 min 0 s left"))).ToBeVisibleAsync();
@@ -112,17 +112,17 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(Dialog(page)).ToContainTextAsync("1 attached key will be deleted");
         await Button(Dialog(page), "Revoke").ClickAsync();
         await Assertions.Expect(page.GetByText("There are no leases.")).ToBeVisibleAsync();
-        Assert.Null(await Client.GetAsync("held", cancellationToken: Stop));
+        Assert.Null(await Client.GetAsync("held", cancellationToken: Cancellation));
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task Who_holds_a_lock_comes_first_then_those_who_wait_in_order()
+    public async Task The_holder_of_a_lock_comes_first_and_then_the_waiters_in_order()
     {
         foreach (var owner in (string[])["first", "second", "third"])
         {
-            var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Stop);
-            await Client.PutAsync($"deploy/{lease.Id:x}", owner, new PutOptions { LeaseId = lease.Id }, cancellationToken: Stop);
+            var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Cancellation);
+            await Client.PutAsync($"deploy/{lease.Id:x}", owner, new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
         }
 
         var page = await Open("#/locks?name=deploy");
@@ -144,7 +144,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         await Button(page, "Compact").ClickAsync();
         await Button(Dialog(page), "Compact").ClickAsync();
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);
-        await Assert.ThrowsAnyAsync<GranaryException>(async () => await Client.RangeAsync(KeyRange.Of("k"), new RangeOptions { Revision = 2 }, Stop));
+        await Assert.ThrowsAnyAsync<GranaryException>(async () => await Client.RangeAsync(KeyRange.Of("k"), new RangeOptions { Revision = 2 }, Cancellation));
         var mayGoOn = new TaskCompletionSource();
         await page.RouteAsync("**/v3/maintenance/defragment", async route =>
         {
@@ -160,7 +160,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         // The file picker is a native dialog. Without it, the page saves the file as an ordinary download.
         await page.EvaluateAsync("() => { delete window.showSaveFilePicker; window.showSaveFilePicker = undefined; }");
         var download = await page.RunAndWaitForDownloadAsync(() => Button(page, "Download").ClickAsync());
-        var status = await Tool.Granary(Stop, "snapshot", "status", await download.PathAsync());
+        var status = await Tool.Granary(Cancellation, "snapshot", "status", await download.PathAsync());
         Assert.True(status.ExitCode == 0, status.All);
     }
 
@@ -175,14 +175,14 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         var live = await Open("#/live");
         await Row(keys, "before").WaitForAsync();
         await Assertions.Expect(live.GetByTestId("state")).ToHaveTextAsync("watching");
-        await (isKilled ? Server.Kill(Stop) : Server.Stop(Stop));
+        await (isKilled ? Server.Kill(Cancellation) : Server.Stop(Cancellation));
         await Button(keys, "Refresh").ClickAsync();
         foreach (var page in (IPage[])[keys, live])
         {
             await Assertions.Expect(page.GetByText("The connection to the server was lost.")).ToBeVisibleAsync();
         }
 
-        await Server.StartAgain(Stop);
+        await Server.StartAgain(Cancellation);
         await Put(("after", "2"));
         foreach (var page in (IPage[])[keys, live])
         {

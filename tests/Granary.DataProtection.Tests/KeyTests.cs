@@ -12,12 +12,12 @@ public sealed class KeyTests(BothServers servers)
 {
     private readonly string _prefix = servers.NewPrefix();
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task What_one_process_protects_another_reads_and_the_same_after_a_restart(Product product)
+    public async Task Data_that_one_process_protects_is_read_by_another_and_after_a_restart(Product product)
     {
         byte[] cookie;
         await using (var first = Process(servers.Of(product), _prefix))
@@ -77,12 +77,12 @@ public sealed class KeyTests(BothServers servers)
     }
 
     [Fact]
-    public async Task While_no_server_answers_a_process_goes_on_with_the_keys_that_it_has()
+    public async Task While_no_server_responds_a_process_continues_with_its_cached_keys()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
         await using var process = Process(server, _prefix);
         var cookie = Protector(process).Protect([1, 2, 3]);
-        await server.Kill(Stop);
+        await server.Kill(Cancellation);
         Assert.Equal([1, 2, 3], Protector(process).Unprotect(cookie));
         Assert.Equal([4], Protector(process).Unprotect(Protector(process).Protect([4])));
     }

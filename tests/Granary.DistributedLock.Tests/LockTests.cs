@@ -9,7 +9,7 @@ public sealed class LockTests(BothServers servers)
 {
     private readonly string _name = $"{servers.NewPrefix()}lock";
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd)]
@@ -26,7 +26,7 @@ public sealed class LockTests(BothServers servers)
             await using var client = To(product);
             for (var turn = 0; turn < Turns; turn++)
             {
-                await using var handle = await new GranaryDistributedLock(_name, client).AcquireAsync(cancellationToken: Stop);
+                await using var handle = await new GranaryDistributedLock(_name, client).AcquireAsync(cancellationToken: Cancellation);
                 Assert.Equal(1, Interlocked.Increment(ref inside));
                 Assert.True(handle.Revision > revision);
                 (revision, turns) = (handle.Revision, turns + 1);
@@ -40,28 +40,28 @@ public sealed class LockTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Who_cannot_have_it_in_time_goes_without_and_leaves_the_queue(Product product)
+    public async Task A_contender_that_times_out_leaves_the_queue(Product product)
     {
         await using var client = To(product);
         var provider = new GranaryDistributedSynchronizationProvider(client, TimeSpan.FromMinutes(10));
-        await using (var held = await provider.CreateLock(_name).TryAcquireAsync(cancellationToken: Stop))
+        await using (var held = await provider.CreateLock(_name).TryAcquireAsync(cancellationToken: Cancellation))
         {
             Assert.NotNull(held);
-            Assert.Null(await provider.CreateLock(_name).TryAcquireAsync(cancellationToken: Stop));
+            Assert.Null(await provider.CreateLock(_name).TryAcquireAsync(cancellationToken: Cancellation));
             var start = Stopwatch.GetTimestamp();
-            Assert.Null(await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromMilliseconds(300), Stop));
+            Assert.Null(await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromMilliseconds(300), Cancellation));
             Assert.InRange(Stopwatch.GetElapsedTime(start), TimeSpan.FromMilliseconds(250), Generous);
-            await Assert.ThrowsAsync<TimeoutException>(async () => await provider.CreateLock(_name).AcquireAsync(TimeSpan.FromMilliseconds(300), Stop));
+            await Assert.ThrowsAsync<TimeoutException>(async () => await provider.CreateLock(_name).AcquireAsync(TimeSpan.FromMilliseconds(300), Cancellation));
             using var leaving = new CancellationTokenSource(TimeSpan.FromMilliseconds(300));
             await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await provider.CreateLock(_name).AcquireAsync(cancellationToken: leaving.Token));
             await Eventually.Holds(
-                "they have left the queue, long before their leases end", async () => (await client.RangeAsync(KeyRange.Prefix($"{_name}/"), cancellationToken: Stop)).Count == 1, Generous, Stop);
+                "they have left the queue, long before their leases end", async () => (await client.RangeAsync(KeyRange.Prefix($"{_name}/"), cancellationToken: Cancellation)).Count == 1, Generous, Cancellation);
         }
 
-        await using var next = await provider.CreateLock(_name).TryAcquireAsync(cancellationToken: Stop);
+        await using var next = await provider.CreateLock(_name).TryAcquireAsync(cancellationToken: Cancellation);
         Assert.NotNull(next);
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromSeconds(-2), Stop));
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromDays(60), Stop));
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromSeconds(-2), Cancellation));
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromDays(60), Cancellation));
     }
 
     [Theory]
@@ -71,53 +71,53 @@ public sealed class LockTests(BothServers servers)
     {
         await using var client = To(product);
         ValueTask<GranaryDistributedLockHandle> waiting;
-        await using (await client.LockAsync(_name, cancellationToken: Stop))
+        await using (await client.LockAsync(_name, cancellationToken: Cancellation))
         {
-            waiting = new GranaryDistributedLock(_name, client).AcquireAsync(Generous, Stop);
-            await Eventually.Holds("it waits", async () => (await client.RangeAsync(KeyRange.Prefix($"{_name}/"), cancellationToken: Stop)).Count == 2, Generous, Stop);
+            waiting = new GranaryDistributedLock(_name, client).AcquireAsync(Generous, Cancellation);
+            await Eventually.Holds("it waits", async () => (await client.RangeAsync(KeyRange.Prefix($"{_name}/"), cancellationToken: Cancellation)).Count == 2, Generous, Cancellation);
             Assert.False(waiting.IsCompleted);
         }
 
         await using var handle = await waiting;
-        Assert.NotNull(await client.GetAsync(handle.Key, Stop));
-        Assert.Null(await client.TryLockAsync(_name, cancellationToken: Stop));
+        Assert.NotNull(await client.GetAsync(handle.Key, Cancellation));
+        Assert.Null(await client.TryLockAsync(_name, cancellationToken: Cancellation));
     }
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Its_holder_learns_that_it_is_lost_and_not_that_it_is_given_back(Product product)
+    public async Task Its_holder_is_notified_of_a_loss_but_not_of_a_release(Product product)
     {
         await using var client = To(product);
-        var kept = await new GranaryDistributedLock($"{_name}-kept", client).AcquireAsync(cancellationToken: Stop);
+        var kept = await new GranaryDistributedLock($"{_name}-kept", client).AcquireAsync(cancellationToken: Cancellation);
         var isTold = false;
         using var telling = kept.HandleLostToken.Register(() => isTold = true);
         await kept.DisposeAsync();
         await kept.DisposeAsync();
         Assert.False(isTold);
 
-        await using var lost = await new GranaryDistributedLock(_name, client, TimeSpan.FromSeconds(10)).AcquireAsync(cancellationToken: Stop);
+        await using var lost = await new GranaryDistributedLock(_name, client, TimeSpan.FromSeconds(10)).AcquireAsync(cancellationToken: Cancellation);
         Assert.False(lost.HandleLostToken.IsCancellationRequested);
-        await client.RevokeLeaseAsync((await client.GetAsync(lost.Key, Stop))!.LeaseId, Stop);
-        await Eventually.Holds("it is told", () => Task.FromResult(lost.HandleLostToken.IsCancellationRequested), Generous, Stop);
+        await client.RevokeLeaseAsync((await client.GetAsync(lost.Key, Cancellation))!.LeaseId, Cancellation);
+        await Eventually.Holds("it is told", () => Task.FromResult(lost.HandleLostToken.IsCancellationRequested), Generous, Cancellation);
     }
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task A_lost_one_can_be_given_back_by_whoever_is_told(Product product)
+    public async Task A_lost_lock_can_be_released_by_the_code_that_observes_the_loss(Product product)
     {
         await using var client = To(product);
         var isOver = Task.Run(
             async () =>
             {
-                using var handle = new GranaryDistributedLock(_name, client).Acquire(cancellationToken: Stop);
-                await client.RevokeLeaseAsync((await client.GetAsync(handle.Key, Stop))!.LeaseId, Stop);
+                using var handle = new GranaryDistributedLock(_name, client).Acquire(cancellationToken: Cancellation);
+                await client.RevokeLeaseAsync((await client.GetAsync(handle.Key, Cancellation))!.LeaseId, Cancellation);
                 await Task.Delay(Timeout.Infinite, handle.HandleLostToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             },
-            Stop);
-        await isOver.WaitAsync(Generous, Stop);
-        await using var next = await new GranaryDistributedLock(_name, client).AcquireAsync(Generous, Stop);
+            Cancellation);
+        await isOver.WaitAsync(Generous, Cancellation);
+        await using var next = await new GranaryDistributedLock(_name, client).AcquireAsync(Generous, Cancellation);
     }
 
     [Theory]
@@ -134,16 +134,16 @@ public sealed class LockTests(BothServers servers)
         await Task.Run(
             () =>
             {
-                using (provider.AcquireLock(_name, Generous, Stop))
+                using (provider.AcquireLock(_name, Generous, Cancellation))
                 {
-                    Assert.Null(provider.TryAcquireLock(_name, cancellationToken: Stop));
-                    Assert.Throws<TimeoutException>(() => provider.AcquireLock(_name, TimeSpan.FromMilliseconds(100), Stop));
+                    Assert.Null(provider.TryAcquireLock(_name, cancellationToken: Cancellation));
+                    Assert.Throws<TimeoutException>(() => provider.AcquireLock(_name, TimeSpan.FromMilliseconds(100), Cancellation));
                 }
 
-                using var again = provider.TryAcquireLock(_name, cancellationToken: Stop);
+                using var again = provider.TryAcquireLock(_name, cancellationToken: Cancellation);
                 Assert.NotNull(again);
             },
-            Stop);
+            Cancellation);
     }
 
     [Theory]
@@ -153,8 +153,8 @@ public sealed class LockTests(BothServers servers)
     {
         await using var client = To(product);
         var one = new GranaryDistributedLock(_name, client);
-        await using var handle = await one.AcquireAsync(TimeSpan.FromMilliseconds(2), Stop);
-        Assert.Null(await one.TryAcquireAsync(TimeSpan.FromMilliseconds(2), Stop));
+        await using var handle = await one.AcquireAsync(TimeSpan.FromMilliseconds(2), Cancellation);
+        Assert.Null(await one.TryAcquireAsync(TimeSpan.FromMilliseconds(2), Cancellation));
     }
 
     [Theory]
@@ -165,9 +165,9 @@ public sealed class LockTests(BothServers servers)
         await using var client = To(Product.Granary);
         var timeout = TimeSpan.FromSeconds(seconds);
         var one = (IDistributedLock)new GranaryDistributedLock(_name, client);
-        Assert.Throws<ArgumentOutOfRangeException>(() => { _ = one.AcquireAsync(timeout, Stop).AsTask(); });
-        Assert.Throws<ArgumentOutOfRangeException>(() => { _ = one.TryAcquireAsync(timeout, Stop).AsTask(); });
-        Assert.Throws<ArgumentOutOfRangeException>(() => one.TryAcquire(timeout, Stop));
+        Assert.Throws<ArgumentOutOfRangeException>(() => { _ = one.AcquireAsync(timeout, Cancellation).AsTask(); });
+        Assert.Throws<ArgumentOutOfRangeException>(() => { _ = one.TryAcquireAsync(timeout, Cancellation).AsTask(); });
+        Assert.Throws<ArgumentOutOfRangeException>(() => one.TryAcquire(timeout, Cancellation));
     }
 
     [Theory]
@@ -178,10 +178,10 @@ public sealed class LockTests(BothServers servers)
     public async Task A_deleted_key_and_a_revoked_lease_are_signaled_before_the_next_renewal(Product product, bool revokes)
     {
         await using var client = To(product);
-        var handle = await new GranaryDistributedLock(_name, client, timeToLive: TimeSpan.FromHours(1)).AcquireAsync(cancellationToken: Stop);
+        var handle = await new GranaryDistributedLock(_name, client, timeToLive: TimeSpan.FromHours(1)).AcquireAsync(cancellationToken: Cancellation);
         var lost = handle.HandleLostToken;
-        await (revokes ? client.RevokeLeaseAsync((await client.GetAsync(handle.Key, Stop))!.LeaseId, Stop) : (Task)client.DeleteAsync(handle.Key, cancellationToken: Stop));
-        await Eventually.Holds("the loss is signaled", () => Task.FromResult(lost.IsCancellationRequested), Generous, Stop);
+        await (revokes ? client.RevokeLeaseAsync((await client.GetAsync(handle.Key, Cancellation))!.LeaseId, Cancellation) : (Task)client.DeleteAsync(handle.Key, cancellationToken: Cancellation));
+        await Eventually.Holds("the loss is signaled", () => Task.FromResult(lost.IsCancellationRequested), Generous, Cancellation);
 
         await handle.DisposeAsync();
         Assert.Throws<ObjectDisposedException>(() => handle.HandleLostToken);
@@ -192,7 +192,7 @@ public sealed class LockTests(BothServers servers)
     {
         await using var client = To(Product.Granary);
         var one = new GranaryDistributedLock(_name, client, timeToLive: TimeSpan.FromHours(1));
-        var lost = await Task.Run(() => one.Acquire(cancellationToken: Stop).HandleLostToken, Stop);
+        var lost = await Task.Run(() => one.Acquire(cancellationToken: Cancellation).HandleLostToken, Cancellation);
         await Eventually.Holds(
             "the handle is finalized",
             () =>
@@ -201,8 +201,8 @@ public sealed class LockTests(BothServers servers)
                 return Task.FromResult(lost.IsCancellationRequested);
             },
             Generous,
-            Stop);
-        await using var next = await one.AcquireAsync(Generous, Stop);
+            Cancellation);
+        await using var next = await one.AcquireAsync(Generous, Cancellation);
     }
 
     private GranaryClient To(Product product) => new(servers.Of(product).Address);

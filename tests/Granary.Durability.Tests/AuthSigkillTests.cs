@@ -15,14 +15,14 @@ public sealed class AuthSigkillTests
     private readonly SortedSet<string> _roles = new(StringComparer.Ordinal);
     private ulong _revision = 1;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task An_interrupted_change_of_users_or_roles_is_atomic()
     {
         var seed = Seeds.Next();
         var random = new Random(seed);
-        await using var server = await Server.Start(Product.Granary, Stop, "--bcrypt-cost=4");
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--bcrypt-cost=4");
         await Set(server, new AuthRoleAddRequest { Name = "all" });
         for (var i = 0; i < Users; i++)
         {
@@ -46,7 +46,7 @@ public sealed class AuthSigkillTests
             }
 
             await killing;
-            await server.StartAgain(Stop);
+            await server.StartAgain(Cancellation);
             await MustBeWhole(server);
         }
     }
@@ -94,7 +94,7 @@ public sealed class AuthSigkillTests
 
         _states[_revision + 1] = Rendered();
         var auth = new Auth.AuthClient(server.Channel);
-        var options = new CallOptions(deadline: DateTime.UtcNow.AddSeconds(30), cancellationToken: Stop);
+        var options = new CallOptions(deadline: DateTime.UtcNow.AddSeconds(30), cancellationToken: Cancellation);
         _ = request switch
         {
             AuthRoleAddRequest add => (object)await auth.RoleAddAsync(add, options),
@@ -111,15 +111,15 @@ public sealed class AuthSigkillTests
     private async Task MustBeWhole(Server server)
     {
         var auth = new Auth.AuthClient(server.Channel);
-        var revision = (await auth.AuthStatusAsync(new AuthStatusRequest(), cancellationToken: Stop)).AuthRevision;
+        var revision = (await auth.AuthStatusAsync(new AuthStatusRequest(), cancellationToken: Cancellation)).AuthRevision;
         Assert.InRange(revision, _revision, _revision + 1);
 
-        var roles = (await auth.RoleListAsync(new AuthRoleListRequest(), cancellationToken: Stop)).Roles.ToList();
+        var roles = (await auth.RoleListAsync(new AuthRoleListRequest(), cancellationToken: Cancellation)).Roles.ToList();
         var users = new SortedDictionary<string, SortedSet<string>>(StringComparer.Ordinal);
-        foreach (var name in (await auth.UserListAsync(new AuthUserListRequest(), cancellationToken: Stop)).Users)
+        foreach (var name in (await auth.UserListAsync(new AuthUserListRequest(), cancellationToken: Cancellation)).Users)
         {
             users.Add(name, new SortedSet<string>(
-                (await auth.UserGetAsync(new AuthUserGetRequest { Name = name }, cancellationToken: Stop)).Roles, StringComparer.Ordinal));
+                (await auth.UserGetAsync(new AuthUserGetRequest { Name = name }, cancellationToken: Cancellation)).Roles, StringComparer.Ordinal));
         }
 
         _roles.Clear();
@@ -139,7 +139,7 @@ public sealed class AuthSigkillTests
 
     private static async Task Kill(Server server, TimeSpan delay)
     {
-        await Task.Delay(delay, Stop);
-        await server.Kill(Stop);
+        await Task.Delay(delay, Cancellation);
+        await server.Kill(Cancellation);
     }
 }

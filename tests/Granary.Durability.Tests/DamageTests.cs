@@ -10,7 +10,7 @@ public sealed class DamageTests
 {
     private const int Keys = 3000;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Pitfall_20271_a_flipped_byte_in_the_log_is_refused_with_the_file_and_nothing_is_lost() =>
@@ -47,7 +47,7 @@ public sealed class DamageTests
         await using var server = await Filled(orderly);
         var log = Path.Combine(server.DataDirectory, "log");
         Directory.Move(log, log + ".away");
-        var refused = await Assert.ThrowsAsync<InvalidOperationException>(() => server.StartAgain(Stop));
+        var refused = await Assert.ThrowsAsync<InvalidOperationException>(() => server.StartAgain(Cancellation));
         Assert.Contains("log", refused.Message, StringComparison.Ordinal);
 
         if (Directory.Exists(log))
@@ -67,7 +67,7 @@ public sealed class DamageTests
         Flip(path, at);
         var before = Contents(server.DataDirectory);
 
-        var refused = await Assert.ThrowsAsync<InvalidOperationException>(() => server.StartAgain(Stop));
+        var refused = await Assert.ThrowsAsync<InvalidOperationException>(() => server.StartAgain(Cancellation));
 
         Assert.Contains(Path.GetFileName(path), refused.Message, StringComparison.Ordinal);
         foreach (var (name, content) in before)
@@ -81,23 +81,23 @@ public sealed class DamageTests
 
     private static async Task<Server> Filled(bool orderly)
     {
-        var server = await Server.Start(Product.Granary, Stop);
+        var server = await Server.Start(Product.Granary, Cancellation);
         var kv = new KV.KVClient(server.Channel);
         var value = new byte[1000];
-        await Parallel.ForEachAsync(Enumerable.Range(0, Keys), new ParallelOptions { MaxDegreeOfParallelism = 32, CancellationToken = Stop }, async (i, token) =>
+        await Parallel.ForEachAsync(Enumerable.Range(0, Keys), new ParallelOptions { MaxDegreeOfParallelism = 32, CancellationToken = Cancellation }, async (i, token) =>
         {
             Random.Shared.NextBytes(value);
             await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"key-{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: token);
         });
-        await (orderly ? server.Stop(Stop) : server.Kill(Stop));
+        await (orderly ? server.Stop(Cancellation) : server.Kill(Cancellation));
         return server;
     }
 
     private static async Task MustHaveEverything(Server server)
     {
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
-        var answer = await new KV.KVClient(server.Channel).RangeAsync(all, cancellationToken: Stop);
+        var answer = await new KV.KVClient(server.Channel).RangeAsync(all, cancellationToken: Cancellation);
         Assert.Equal((Keys, Keys + 1), (answer.Count, answer.Header.Revision));
         Assert.All(answer.Kvs, pair => Assert.Equal(1000, pair.Value.Length));
     }

@@ -10,24 +10,24 @@ public sealed class FailedLogTests
 {
     private const int ExitCode = 74;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
     public async Task A_failing_fdatasync_ends_the_server_and_nothing_that_was_acknowledged_is_lost()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
         var written = await Put(server, "before");
         var health = LastHealth(server);
 
         // strace slows every system call down, so it detaches as soon as the log has failed.
-        await using (await FailingFlush.Begin(server, Stop))
+        await using (await FailingFlush.Begin(server, Cancellation))
         {
             await FailsAtLast(server);
         }
 
         await MustEnd(server, health, "Input/output error");
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         Assert.True(await Get(server, "before") >= written);
     }
 
@@ -36,29 +36,29 @@ public sealed class FailedLogTests
     [Fact]
     public async Task Pitfall_14370_nothing_is_acknowledged_or_sent_to_a_watcher_before_it_is_durable()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
-        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key") } }, Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop) && watch.ResponseStream.Current.Created);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
+        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key") } }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation) && watch.ResponseStream.Current.Created);
         var durable = await Put(server, "key");
-        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         Assert.Equal(durable, Assert.Single(watch.ResponseStream.Current.Events).Kv.ModRevision);
 
-        await using (await FailingFlush.Begin(server, Stop))
+        await using (await FailingFlush.Begin(server, Cancellation))
         {
             Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => Put(server, "key"))).StatusCode);
         }
 
         // The next thing on the stream is its end, when the server exits.
-        await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Stop));
-        Assert.Equal(ExitCode, await server.Ended("its log failed", Stop));
+        await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Cancellation));
+        Assert.Equal(ExitCode, await server.Ended("its log failed", Cancellation));
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
     public async Task A_log_file_that_is_cut_while_it_is_written_ends_the_server_and_nothing_that_was_acknowledged_is_lost()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
         var written = await Put(server, "before");
         var segments = Directory.GetFiles(Path.Combine(server.DataDirectory, "log"), "*.segment");
         var length = new FileInfo(segments[0]).Length;
@@ -68,10 +68,10 @@ public sealed class FailedLogTests
         await MustEnd(server, health, "was truncated");
 
         // Truncating the file may have removed records, so the server refuses to start.
-        var refused = await server.StartExpectingRefusal(Stop);
+        var refused = await server.StartExpectingRefusal(Cancellation);
         Assert.Contains("The log is damaged", refused.Said, StringComparison.Ordinal);
         Array.ForEach(segments, segment => SetLength(segment, length));
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         Assert.Equal(written, await Get(server, "before"));
     }
 
@@ -85,7 +85,7 @@ public sealed class FailedLogTests
             {
                 try
                 {
-                    last = await PlainHttp.Get(server.Address + "/health", Stop);
+                    last = await PlainHttp.Get(server.Address + "/health", Cancellation);
                 }
                 catch (HttpRequestException)
                 {
@@ -95,13 +95,13 @@ public sealed class FailedLogTests
                 return !server.IsRunning;
             },
             TimeSpan.FromSeconds(180),
-            Stop);
+            Cancellation);
         return last;
     }
 
     private static async Task MustEnd(Server server, Task<string> health, string cause)
     {
-        Assert.Equal(ExitCode, await server.Ended("its log failed", Stop));
+        Assert.Equal(ExitCode, await server.Ended("its log failed", Cancellation));
         Assert.Contains("RAFT NO LEADER", await health, StringComparison.Ordinal);
         var line = server.Log.Split('\n').Single(line => line.StartsWith("granary: ", StringComparison.Ordinal));
         Assert.Contains("writes are no longer possible", line, StringComparison.Ordinal);
@@ -127,7 +127,7 @@ public sealed class FailedLogTests
                 }
             },
             TimeSpan.FromSeconds(60),
-            Stop);
+            Cancellation);
         Assert.Equal((StatusCode.Unavailable, "etcdserver: request timed out"), (status.StatusCode, status.Detail));
     }
 
@@ -138,8 +138,8 @@ public sealed class FailedLogTests
     }
 
     private static async Task<long> Put(Server server, string key) =>
-        (await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key) }, cancellationToken: Stop)).Header.Revision;
+        (await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key) }, cancellationToken: Cancellation)).Header.Revision;
 
     private static async Task<long> Get(Server server, string key) =>
-        (await new KV.KVClient(server.Channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(key) }, cancellationToken: Stop)).Kvs.Single().ModRevision;
+        (await new KV.KVClient(server.Channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(key) }, cancellationToken: Cancellation)).Kvs.Single().ModRevision;
 }

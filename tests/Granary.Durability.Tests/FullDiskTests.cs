@@ -13,7 +13,7 @@ public sealed class FullDiskTests
 
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_disk_that_others_fill_and_free_again_and_again_loses_nothing_and_takes_no_restart()
@@ -22,20 +22,20 @@ public sealed class FullDiskTests
         var random = new Random(seed);
         await using var server = Server.NotStarted(Product.Granary);
         using var disk = SmallDisk.Over(server.Home, Mebibytes);
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         var process = server.ProcessId;
-        var run = new FullDiskRun(server, random.Next(), Stop);
+        var run = new FullDiskRun(server, random.Next(), Cancellation);
         await run.Begin();
         for (var round = 0; round < Rounds; round++)
         {
             var before = run.Puts;
-            await Eventually.Holds("puts go on", () => Task.FromResult(run.Puts >= before + 20), Deadline, Stop);
+            await Eventually.Holds("puts go on", () => Task.FromResult(run.Puts >= before + 20), Deadline, Cancellation);
 
             // Fills the disk completely, or leaves enough space for deletions and compactions.
             var leaving = round % 2 == 0 ? 0 : (80 + random.Next(20)) << 20;
             await HoldsWhileFull("a put is refused", () => IsRefused(server));
-            await HoldsWhileFull("/health says so", async () => await PlainHttp.Get(server.Address + "/health", Stop) is """{"health":"false","reason":"ALARM NOSPACE"}""" + "\n");
-            await HoldsWhileFull("etcdctl says so", async () => (await Tool.Etcdctl(server, Stop, "endpoint", "health")).All.Contains("NOSPACE", StringComparison.Ordinal));
+            await HoldsWhileFull("/health says so", async () => await PlainHttp.Get(server.Address + "/health", Cancellation) is """{"health":"false","reason":"ALARM NOSPACE"}""" + "\n");
+            await HoldsWhileFull("etcdctl says so", async () => (await Tool.Etcdctl(server, Cancellation, "endpoint", "health")).All.Contains("NOSPACE", StringComparison.Ordinal));
 
             // Refills the disk each time, because the server releases some of its own space.
             Task HoldsWhileFull(string what, Func<Task<bool>> condition) => Eventually.Holds(
@@ -43,28 +43,28 @@ public sealed class FullDiskTests
                 async () =>
                 {
                     // A put is accepted while the store fits above the log's reserve, and slow writers keep the store small.
-                    var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new(), cancellationToken: Stop);
+                    var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new(), cancellationToken: Cancellation);
                     disk.Fill(Math.Min(leaving, SegmentLogOptions.ReservedDiskBytes + (status.DbSize * 3 / 4)));
                     return await condition();
                 },
                 Deadline,
-                Stop);
+                Cancellation);
 
-            await new KV.KVClient(server.Channel).RangeAsync(new RangeRequest { Key = Bytes("leased") }, cancellationToken: Stop);
+            await new KV.KVClient(server.Channel).RangeAsync(new RangeRequest { Key = Bytes("leased") }, cancellationToken: Cancellation);
             disk.Free();
         }
 
         var last = run.Puts;
-        await Eventually.Holds("puts go on", () => Task.FromResult(run.Puts >= last + 20), Deadline, Stop);
-        await Eventually.Holds("a snapshot is taken", () => Task.FromResult(run.Snapshots > 0), Deadline, Stop);
+        await Eventually.Holds("puts go on", () => Task.FromResult(run.Puts >= last + 20), Deadline, Cancellation);
+        await Eventually.Holds("a snapshot is taken", () => Task.FromResult(run.Snapshots > 0), Deadline, Cancellation);
         await run.End();
         Assert.Equal(process, server.ProcessId);
         Assert.True(server.IsRunning);
         await run.Check();
-        Assert.Equal("""{"health":"true","reason":""}""", (await PlainHttp.Get(server.Address + "/health", Stop)).Trim());
+        Assert.Equal("""{"health":"true","reason":""}""", (await PlainHttp.Get(server.Address + "/health", Cancellation)).Trim());
 
-        Assert.Equal(0, await server.Stop(Stop));
-        await server.StartAgain(Stop);
+        Assert.Equal(0, await server.Stop(Cancellation));
+        await server.StartAgain(Cancellation);
         await run.Check();
     }
 
@@ -73,7 +73,7 @@ public sealed class FullDiskTests
     {
         await using var server = Server.NotStarted(Product.Granary);
         using var disk = SmallDisk.Over(server.Home, Mebibytes);
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         var kv = new KV.KVClient(server.Channel);
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
         var value = new byte[1_000_000];
@@ -86,18 +86,18 @@ public sealed class FullDiskTests
                 {
                     Random.Shared.NextBytes(value);
                     await kv.PutAsync(
-                        new PutRequest { Key = Bytes($"{round}/{puts}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
+                        new PutRequest { Key = Bytes($"{round}/{puts}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Cancellation);
                 }
             });
             Assert.Equal("etcdserver: mvcc: database space exceeded", refused.Status.Detail);
             Assert.True(puts > 40, $"only {puts} MB went in in round {round}");
 
             var deleted = await kv.DeleteRangeAsync(
-                new DeleteRangeRequest { Key = Bytes($"{round}/"), RangeEnd = Bytes($"{round}0") }, cancellationToken: Stop);
+                new DeleteRangeRequest { Key = Bytes($"{round}/"), RangeEnd = Bytes($"{round}0") }, cancellationToken: Cancellation);
             Assert.Equal(puts, deleted.Deleted);
-            await kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision, Physical = true }, cancellationToken: Stop);
-            await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Stop);
-            await Eventually.Holds("a put is taken", async () => !await IsRefused(server), Deadline, Stop);
+            await kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision, Physical = true }, cancellationToken: Cancellation);
+            await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Cancellation);
+            await Eventually.Holds("a put is taken", async () => !await IsRefused(server), Deadline, Cancellation);
         }
     }
 
@@ -106,21 +106,21 @@ public sealed class FullDiskTests
     {
         await using var server = Server.NotStarted(Product.Granary);
         using var disk = SmallDisk.Over(server.Home, Mebibytes);
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         var kv = new KV.KVClient(server.Channel);
         var value = new byte[1_000_000];
         for (var i = 0; i < 60; i++)
         {
             Random.Shared.NextBytes(value);
-            await kv.PutAsync(new PutRequest { Key = Bytes($"{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
+            await kv.PutAsync(new PutRequest { Key = Bytes($"{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Cancellation);
         }
 
-        await new Maintenance.MaintenanceClient(server.Channel).DefragmentAsync(new DefragmentRequest(), cancellationToken: Stop);
+        await new Maintenance.MaintenanceClient(server.Channel).DefragmentAsync(new DefragmentRequest(), cancellationToken: Cancellation);
         disk.Fill(leaving: (72 + 60 + 40) << 20);
-        using var call = new Maintenance.MaintenanceClient(server.Channel).Snapshot(new SnapshotRequest(), cancellationToken: Stop);
+        using var call = new Maintenance.MaintenanceClient(server.Channel).Snapshot(new SnapshotRequest(), cancellationToken: Cancellation);
         var refused = await Assert.ThrowsAsync<RpcException>(async () =>
         {
-            await foreach (var _ in call.ResponseStream.ReadAllAsync(Stop))
+            await foreach (var _ in call.ResponseStream.ReadAllAsync(Cancellation))
             {
             }
         });
@@ -133,22 +133,22 @@ public sealed class FullDiskTests
     [Fact]
     public async Task A_restore_and_an_import_report_a_full_disk_in_one_line_and_leave_no_files()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
         var value = new byte[1_000_000];
         for (var i = 0; i < 60; i++)
         {
             Random.Shared.NextBytes(value);
             await new KV.KVClient(server.Channel).PutAsync(
-                new PutRequest { Key = Bytes($"{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
+                new PutRequest { Key = Bytes($"{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Cancellation);
         }
 
         var snapshot = Path.Combine(server.Home, "snapshot.db");
-        Assert.Equal(0, (await Tool.Etcdctl(server, Stop, "snapshot", "save", snapshot)).ExitCode);
+        Assert.Equal(0, (await Tool.Etcdctl(server, Cancellation, "snapshot", "save", snapshot)).ExitCode);
         var home = Directory.CreateDirectory(Path.Combine(server.Home, "small")).FullName;
         using var disk = SmallDisk.Over(home, 40);
         foreach (var arguments in new[] { new[] { "snapshot", "restore", snapshot }, ["import", "--from", server.Address] })
         {
-            var ended = await Tool.Granary(Stop, [.. arguments, "--data-dir", Path.Combine(home, "data")]);
+            var ended = await Tool.Granary(Cancellation, [.. arguments, "--data-dir", Path.Combine(home, "data")]);
             Assert.Equal(1, ended.ExitCode);
             var line = ended.Error.TrimEnd().Split('\n')[^1];
             Assert.StartsWith("granary: ", line, StringComparison.Ordinal);
@@ -165,7 +165,7 @@ public sealed class FullDiskTests
             await new KV.KVClient(server.Channel).PutAsync(
                 new PutRequest { Key = Bytes("probe"), Value = Bytes("x") },
                 deadline: DateTime.UtcNow.AddSeconds(20),
-                cancellationToken: Stop);
+                cancellationToken: Cancellation);
             return false;
         }
         catch (RpcException exception) when (exception.StatusCode is StatusCode.ResourceExhausted or StatusCode.DeadlineExceeded)

@@ -3,7 +3,7 @@ namespace Granary.Durability.Tests;
 /// <summary>Durability across a SIGKILL at any moment, including scenarios in which etcd once lost data.</summary>
 public sealed class SigkillTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private static int Rounds => Tier.Count(quick: 2, full: 20, "GRANARY_CRASH_ROUNDS");
 
@@ -35,8 +35,8 @@ public sealed class SigkillTests
     {
         // Validates the checks themselves: restoring the data directory of an earlier round must fail them.
         var seed = Seeds.Next();
-        await using var server = await Subject.Start(Stop);
-        var run = new CrashRun(server, seed, compacting: false, Stop);
+        await using var server = await Subject.Start(Cancellation);
+        var run = new CrashRun(server, seed, compacting: false, Cancellation);
         var earlier = server.DataDirectory + ".earlier";
         await run.Round(whileDown: () => Copy(server.DataDirectory, earlier));
         var found = await Assert.ThrowsAnyAsync<Xunit.Sdk.XunitException>(() => run.Round(whileDown: () =>
@@ -54,17 +54,17 @@ public sealed class SigkillTests
         var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
         var socket = Path.Combine(Directory.CreateTempSubdirectory("granary-socket-").FullName, "granary.sock");
         await using var server = await Server.Start(
-            Product.Granary, Stop, "--listen-client-urls", $"{address},unix://{socket}", "--advertise-client-urls", address);
-        await server.Kill(Stop);
+            Product.Granary, Cancellation, "--listen-client-urls", $"{address},unix://{socket}", "--advertise-client-urls", address);
+        await server.Kill(Cancellation);
         Assert.True(File.Exists(socket));
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
 
         // A second server cannot take over a socket that is in use.
         var other = $"http://127.0.0.1:{LoopbackPorts.Take()}";
         await using var second = Server.NotStarted(
             Product.Granary, ["--listen-client-urls", $"{other},unix://{socket}", "--advertise-client-urls", other]);
-        Assert.Contains("cannot listen", (await second.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
-        await server.Stop(Stop);
+        Assert.Contains("cannot listen", (await second.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
+        await server.Stop(Cancellation);
         Directory.Delete(Path.GetDirectoryName(socket)!, recursive: true);
     }
 
@@ -76,8 +76,8 @@ public sealed class SigkillTests
     private static async Task Crash(int rounds, bool compacting, params string[] flags)
     {
         var seed = Seeds.Next();
-        await using var server = await Subject.Start(Stop, flags);
-        var run = new CrashRun(server, seed, compacting, Stop);
+        await using var server = await Subject.Start(Cancellation, flags);
+        var run = new CrashRun(server, seed, compacting, Cancellation);
         for (var round = 0; round < rounds; round++)
         {
             await run.Round();

@@ -14,7 +14,7 @@ public sealed partial class AuthorityTests : IAsyncLifetime
 
     private readonly FuzzedServer _server = new();
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public ValueTask InitializeAsync() => _server.Start("--host-whitelist=good.example");
 
@@ -23,7 +23,7 @@ public sealed partial class AuthorityTests : IAsyncLifetime
     [Fact]
     public async Task Authorities()
     {
-        using var client = await RawHttp2.Connect(_server.Server.Address, tls: null, Stop);
+        using var client = await RawHttp2.Connect(_server.Server.Address, tls: null, Cancellation);
         await FuzzRun.Try(
             "authorities",
             inputs: 300,
@@ -36,12 +36,12 @@ public sealed partial class AuthorityTests : IAsyncLifetime
             {
                 var authority = Encoding.Latin1.GetString(input.Bytes);
                 (string, string?)[] target = [(":authority", authority), (":scheme", input.To)];
-                Assert.True(await client.IsServed(RawHttp2.RangeHeaders(target), Stop), "gRPC is not served");
+                Assert.True(await client.IsServed(RawHttp2.RangeHeaders(target), Cancellation), "gRPC is not served");
                 Assert.Equal(
                     authority.Equals("evil.example", StringComparison.OrdinalIgnoreCase),
-                    await client.IsServed(RawHttp2.RangeHeaders([.. target, ("origin", "http://evil.example")]), Stop));
+                    await client.IsServed(RawHttp2.RangeHeaders([.. target, ("origin", "http://evil.example")]), Cancellation));
 
-                var version = await client.Send(RawHttp2.RangeHeaders([.. target, (":method", "GET"), (":path", "/version"), ("content-type", null)]), [], Stop);
+                var version = await client.Send(RawHttp2.RangeHeaders([.. target, (":method", "GET"), (":path", "/version"), ("content-type", null)]), [], Cancellation);
                 Assert.Contains(Allowed().IsMatch(authority) ? "etcdserver" : "--host-whitelist", Encoding.ASCII.GetString(version!), StringComparison.Ordinal);
             });
         await _server.MustBeWell();

@@ -16,7 +16,7 @@ public sealed class FoundTests(FuzzedServer server) : IClassFixture<FuzzedServer
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-found-").FullName;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
@@ -47,10 +47,10 @@ public sealed class FoundTests(FuzzedServer server) : IClassFixture<FuzzedServer
     [InlineData("/etcdserverpb.Watch/Watch", "0000000000744F79155A6951F285774074386235B3")]
     [InlineData("/etcdserverpb.Watch/Watch", "00000000000000000003FFFFFF")]
     [InlineData("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "00000000023A000000000003FFFFFF")]
-    public async Task A_stream_that_ends_in_bytes_that_are_no_message_is_told_so_and_no_fault_is_logged(string path, string frames)
+    public async Task A_stream_that_ends_in_a_malformed_message_gets_an_error_and_no_fault_is_logged(string path, string frames)
     {
         using var client = Channels.RawHttp2(server.Server.Address);
-        var status = await RawGrpc.Call(client, path, Convert.FromHexString(frames), Stop).WaitAsync(FuzzedServer.Deadline, Stop);
+        var status = await RawGrpc.Call(client, path, Convert.FromHexString(frames), Cancellation).WaitAsync(FuzzedServer.Deadline, Cancellation);
         Assert.Equal(StatusCode.Internal, status.StatusCode);
         CallOracle.MustBeMapped(status.StatusCode, status.Detail, waits: false);
         await server.MustBeWell();
@@ -60,7 +60,7 @@ public sealed class FoundTests(FuzzedServer server) : IClassFixture<FuzzedServer
     /// Clients that start calls and immediately reset them must not make other clients wait until each such call has been served.
     /// </summary>
     [Fact]
-    public async Task A_call_that_was_left_before_it_began_is_not_begun()
+    public async Task A_call_that_was_canceled_before_its_start_is_not_started()
     {
         var begun = false;
         Task Serve(HttpContext context)

@@ -51,7 +51,7 @@ internal sealed class FuzzedMember : ILoggerFactory, ILogger
     /// <summary>The start of a valid connection.</summary>
     public byte[] Handshake => [.. PeerConnection.Preface, 0, .. Framed(Hello.ToByteArray())];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public static byte[] Framed(byte[] message, int? length = null)
     {
@@ -71,24 +71,24 @@ internal sealed class FuzzedMember : ILoggerFactory, ILogger
 
         _port?.Dispose();
         _port = new PeerPort([_endpoint]);
-        _engine = await RaftEngine.Start(_options, _port, _store, this, Stop);
+        _engine = await RaftEngine.Start(_options, _port, _store, this, Cancellation);
     }
 
     /// <summary>Sends bytes on a new connection, and waits until the member has closed it.</summary>
     public async Task Send(byte[] bytes, bool endsInput = true)
     {
         using var client = new TcpClient();
-        await client.ConnectAsync(_endpoint, Stop);
+        await client.ConnectAsync(_endpoint, Cancellation);
         try
         {
             var stream = client.GetStream();
-            await stream.WriteAsync(bytes, Stop);
+            await stream.WriteAsync(bytes, Cancellation);
             if (endsInput)
             {
                 client.Client.Shutdown(SocketShutdown.Send);
             }
 
-            await stream.CopyToAsync(Stream.Null, Stop).WaitAsync(ResponseTimeout, Stop);
+            await stream.CopyToAsync(Stream.Null, Cancellation).WaitAsync(ResponseTimeout, Cancellation);
         }
         catch (Exception exception) when (exception is IOException or SocketException)
         {
@@ -98,9 +98,9 @@ internal sealed class FuzzedMember : ILoggerFactory, ILogger
 
     public async Task<PeerResponse> Call(PeerRequest request)
     {
-        using var connection = await PeerConnection.Connect(_options.PeerUrls[0], Hello, security: null, Stop);
-        await connection.Send(request, Stop);
-        return await connection.Receive(PeerResponse.Parser, MessageLimits.StateBytes, Stop).AsTask().WaitAsync(ResponseTimeout, Stop);
+        using var connection = await PeerConnection.Connect(_options.PeerUrls[0], Hello, security: null, Cancellation);
+        await connection.Send(request, Cancellation);
+        return await connection.Receive(PeerResponse.Parser, MessageLimits.StateBytes, Cancellation).AsTask().WaitAsync(ResponseTimeout, Cancellation);
     }
 
     public async Task AssertHealthy()

@@ -20,11 +20,11 @@ public sealed class FuzzedServer : IAsyncLifetime
 
     private GrpcChannel Channel => _reached ?? Server.Channel;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public ValueTask InitializeAsync() => Start();
 
-    public async ValueTask Start(params string[] flags) => Server = await TestSupport.Server.Start(Product.Granary, Stop, ["--engine=memory", "--bcrypt-cost=4", .. flags]);
+    public async ValueTask Start(params string[] flags) => Server = await TestSupport.Server.Start(Product.Granary, Cancellation, ["--engine=memory", "--bcrypt-cost=4", .. flags]);
 
     /// <summary>Connects to the server at an address other than its default one.</summary>
     public void Reach(string address) => _reached = Channels.To(address);
@@ -62,7 +62,7 @@ public sealed class FuzzedServer : IAsyncLifetime
         Assert.True(faults.Count == 0, $"faults are in its log:\n{string.Join('\n', faults)}");
     }
 
-    private static CallOptions Options() => new(deadline: DateTime.UtcNow + Deadline, cancellationToken: Stop);
+    private static CallOptions Options() => new(deadline: DateTime.UtcNow + Deadline, cancellationToken: Cancellation);
 
     // A fuzzed call may have set a quota that covers the key of the check.
     private async Task RemoveQuotas()

@@ -34,7 +34,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
 
     private int _calls;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Bodies()
@@ -88,7 +88,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
     private static async Task Post(HttpClient client, FuzzInput input)
     {
         var method = Methods[input.To];
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         deadline.CancelAfter(Lasts(method) ? CallOracle.Patience : FuzzedServer.Deadline);
         try
         {
@@ -98,7 +98,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
             var text = method.IsServerStreaming ? await body.ReadLineAsync(deadline.Token) ?? "{}" : await body.ReadToEndAsync(deadline.Token);
             MustBeAnAnswer(response.StatusCode, text, method);
         }
-        catch (OperationCanceledException) when (Lasts(method) && !Stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (Lasts(method) && !Cancellation.IsCancellationRequested)
         {
             // The call was still open at the timeout.
         }
@@ -119,7 +119,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
     /// <summary>A correctly framed HTTP/1.1 request gets an HTTP response, whatever it contains.</summary>
     private async Task MustBeAnswered(string path, byte[] request)
     {
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         deadline.CancelAfter(FuzzedServer.Deadline);
         using var client = new TcpClient();
         await client.ConnectAsync(IPEndPoint.Parse(server.Server.Endpoint), deadline.Token);

@@ -25,7 +25,7 @@ public sealed class HandshakeTests : IAsyncLifetime
         _trust.CustomTrustStore.Add(X509CertificateLoader.LoadCertificateFromFile(_authority.CertificateFile));
     }
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public async ValueTask InitializeAsync()
     {
@@ -74,7 +74,7 @@ public sealed class HandshakeTests : IAsyncLifetime
         var (certificateFile, keyFile) = _authority.Issue("ann");
         using var good = X509CertificateLoader.LoadCertificateFromFile(certificateFile);
         using var key = ECDsa.Create();
-        key.ImportFromPem(await File.ReadAllTextAsync(keyFile, Stop));
+        key.ImportFromPem(await File.ReadAllTextAsync(keyFile, Cancellation));
         await FuzzRun.Try(
             "certificates in handshakes",
             inputs: 30,
@@ -123,7 +123,7 @@ public sealed class HandshakeTests : IAsyncLifetime
             "the log tells of the handshake in one line",
             () => Task.FromResult(_server.Server.Log.Contains("rejected connection with ", StringComparison.Ordinal)),
             FuzzedServer.Deadline,
-            Stop);
+            Cancellation);
         await _server.MustBeWell();
     }
 
@@ -137,7 +137,7 @@ public sealed class HandshakeTests : IAsyncLifetime
 
     private async Task Send(byte[] bytes)
     {
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         deadline.CancelAfter(FuzzedServer.Deadline);
         using var connection = await RawConnection.Connect(_endpoint, deadline.Token);
         var reading = connection.ReadToEnd(deadline.Token);
@@ -162,7 +162,7 @@ public sealed class HandshakeTests : IAsyncLifetime
     // In TLS 1.3 a client learns that it is refused when it reads.
     private async Task<bool> GetsIn(X509Certificate2 certificate)
     {
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         deadline.CancelAfter(FuzzedServer.Deadline);
         using var client = new TcpClient();
         await client.ConnectAsync(_endpoint, deadline.Token);
@@ -193,15 +193,15 @@ public sealed class HandshakeTests : IAsyncLifetime
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         using var client = new TcpClient();
-        await client.ConnectAsync((IPEndPoint)listener.LocalEndpoint, Stop);
-        using var accepted = await listener.AcceptTcpClientAsync(Stop);
+        await client.ConnectAsync((IPEndPoint)listener.LocalEndpoint, Cancellation);
+        using var accepted = await listener.AcceptTcpClientAsync(Cancellation);
         await using var stream = new SslStream(client.GetStream());
         var handshake = stream.AuthenticateAsClientAsync(
-            new SslClientAuthenticationOptions { TargetHost = "localhost", ApplicationProtocols = [SslApplicationProtocol.Http2] }, Stop);
+            new SslClientAuthenticationOptions { TargetHost = "localhost", ApplicationProtocols = [SslApplicationProtocol.Http2] }, Cancellation);
         var header = new byte[5];
-        await accepted.GetStream().ReadExactlyAsync(header, Stop);
+        await accepted.GetStream().ReadExactlyAsync(header, Cancellation);
         var body = new byte[(header[3] << 8) | header[4]];
-        await accepted.GetStream().ReadExactlyAsync(body, Stop);
+        await accepted.GetStream().ReadExactlyAsync(body, Cancellation);
         accepted.Close();
         await Assert.ThrowsAnyAsync<Exception>(() => handshake);
         return [.. header, .. body];

@@ -27,7 +27,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
     // Each flood has its own server, so that memory left by one does not count against another.
     private readonly FuzzedServer _server = new();
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
@@ -118,7 +118,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
     /// </summary>
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public Task Answers_that_find_no_window()
+    public Task Responses_that_exhaust_the_flow_control_window()
     {
         var request = new RangeRequest { Key = Large }.ToByteArray();
         byte[] message = [0, 0, 0, 0, (byte)request.Length, .. request];
@@ -150,15 +150,15 @@ public sealed class Http2FloodTests : IAsyncDisposable
     private async Task Flood(string what, bool reads, int window, Func<Func<byte[]>> connection, params string[] flags)
     {
         await _server.Start(flags);
-        await new KV.KVClient(_server.Server.Channel).PutAsync(new PutRequest { Key = Large, Value = ByteString.CopyFrom(new byte[100_000]) }, cancellationToken: Stop);
+        await new KV.KVClient(_server.Server.Channel).PutAsync(new PutRequest { Key = Large, Value = ByteString.CopyFrom(new byte[100_000]) }, cancellationToken: Cancellation);
         await _server.MustBeWell();
         ServerMemory.ForgetPeak(_server.Server);
         var before = ServerMemory.Resident(_server.Server);
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         ending.CancelAfter(Duration);
 
         // While the server keeps up, a flood's writes complete synchronously, and it would not return to this method before the time is up.
-        var floods = Enumerable.Range(0, Connections).Select(_ => Task.Run(() => Attack(reads, window, connection, ending.Token), Stop)).ToArray();
+        var floods = Enumerable.Range(0, Connections).Select(_ => Task.Run(() => Attack(reads, window, connection, ending.Token), Cancellation)).ToArray();
         var (asked, slowest) = (0, TimeSpan.Zero);
         while (!ending.IsCancellationRequested)
         {
@@ -179,7 +179,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
             $"its memory is back near {before >> 20} MiB",
             () => Task.FromResult(ServerMemory.Resident(_server.Server) < before + MaxLeft),
             Generous,
-            Stop);
+            Cancellation);
         await _server.MustBeWell();
     }
 

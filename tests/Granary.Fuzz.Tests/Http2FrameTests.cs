@@ -18,7 +18,7 @@ public sealed class Http2FrameTests(FuzzedServer server) : IClassFixture<FuzzedS
 
     private int _connections;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Frames()
@@ -29,7 +29,7 @@ public sealed class Http2FrameTests(FuzzedServer server) : IClassFixture<FuzzedS
             mutator => new FuzzInput("a connection", Connection(mutator)),
             async input =>
             {
-                using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+                using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
                 deadline.CancelAfter(FuzzedServer.Deadline);
                 using var client = await RawConnection.Connect(IPEndPoint.Parse(server.Server.Endpoint), deadline.Token);
                 var reading = client.ReadToEnd(deadline.Token);

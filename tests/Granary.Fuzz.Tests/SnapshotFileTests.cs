@@ -22,7 +22,7 @@ public sealed class SnapshotFileTests : IDisposable
 
     private readonly string _file = Path.Combine(Path.GetTempPath(), $"granary-fuzz-{Guid.NewGuid():N}.db");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => File.Delete(_file);
 
@@ -36,13 +36,13 @@ public sealed class SnapshotFileTests : IDisposable
             mutator => new FuzzInput("status and restore", Changed(mutator, seed)),
             async input =>
             {
-                await File.WriteAllBytesAsync(_file, input.Bytes, Stop);
-                if (Refuses(() => SnapshotFile.VerifyHash(_file, null, Stop)) == input.Bytes.AsSpan().SequenceEqual(seed))
+                await File.WriteAllBytesAsync(_file, input.Bytes, Cancellation);
+                if (Refuses(() => SnapshotFile.VerifyHash(_file, null, Cancellation)) == input.Bytes.AsSpan().SequenceEqual(seed))
                 {
                     Assert.Fail("the hash is not what decides");
                 }
 
-                await Task.Run(() => Use(bump: input.Bytes.Length % 2 == 0 ? 0UL : 1000), Stop).WaitAsync(Deadline, Stop);
+                await Task.Run(() => Use(bump: input.Bytes.Length % 2 == 0 ? 0UL : 1000), Cancellation).WaitAsync(Deadline, Cancellation);
             });
     }
 
@@ -52,17 +52,17 @@ public sealed class SnapshotFileTests : IDisposable
         Refuses(() =>
         {
             using var snapshot = SnapshotFile.Open(_file);
-            SnapshotStatus.Read(snapshot, null, Stop);
+            SnapshotStatus.Read(snapshot, null, Cancellation);
         });
         Refuses(() =>
         {
             using var snapshot = SnapshotFile.Open(_file);
             var store = new MemoryStore();
-            SnapshotLoad.Run(snapshot, store, bump, authOff: false, null, Stop);
+            SnapshotLoad.Run(snapshot, store, bump, authOff: false, null, Cancellation);
 
             // A server must be able to start on the restored store.
             using var replica = new Replica(store);
-            ReplicaCheck.Run(store, null, Stop);
+            ReplicaCheck.Run(store, null, Cancellation);
         });
         var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
         Assert.True(allocated < MaxAllocated, $"{allocated >> 20} MiB were allocated");
@@ -123,26 +123,26 @@ public sealed class SnapshotFileTests : IDisposable
     /// <summary>A snapshot with every kind of content.</summary>
     private static async Task<byte[]> Saved()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory", "--bcrypt-cost=4");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--bcrypt-cost=4");
         var kv = new KV.KVClient(server.Channel);
-        await new Protos.Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 1000 }, cancellationToken: Stop);
+        await new Protos.Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 1000 }, cancellationToken: Cancellation);
         for (var i = 0; i < 600; i++)
         {
-            await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"key{i % 400}"), Value = ByteString.CopyFrom(new byte[i % 90]), Lease = i % 7 == 0 ? 9 : 0 }, cancellationToken: Stop);
+            await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"key{i % 400}"), Value = ByteString.CopyFrom(new byte[i % 90]), Lease = i % 7 == 0 ? 9 : 0 }, cancellationToken: Cancellation);
         }
 
-        await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("large"), Value = ByteString.CopyFrom(new byte[9000]) }, cancellationToken: Stop);
-        await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("key1"), RangeEnd = ByteString.CopyFromUtf8("key2") }, cancellationToken: Stop);
-        await kv.CompactAsync(new CompactionRequest { Revision = 150 }, cancellationToken: Stop);
+        await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("large"), Value = ByteString.CopyFrom(new byte[9000]) }, cancellationToken: Cancellation);
+        await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("key1"), RangeEnd = ByteString.CopyFromUtf8("key2") }, cancellationToken: Cancellation);
+        await kv.CompactAsync(new CompactionRequest { Revision = 150 }, cancellationToken: Cancellation);
         var auth = new Auth.AuthClient(server.Channel);
-        await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "r" }, cancellationToken: Stop);
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = "a" }, cancellationToken: Stop);
-        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "ann", Role = "r" }, cancellationToken: Stop);
+        await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "r" }, cancellationToken: Cancellation);
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = "a" }, cancellationToken: Cancellation);
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "ann", Role = "r" }, cancellationToken: Cancellation);
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
-        await maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace }, cancellationToken: Stop);
+        await maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace }, cancellationToken: Cancellation);
         using var saved = new MemoryStream();
-        using var snapshot = maintenance.Snapshot(new SnapshotRequest(), cancellationToken: Stop);
-        await foreach (var part in snapshot.ResponseStream.ReadAllAsync(Stop))
+        using var snapshot = maintenance.Snapshot(new SnapshotRequest(), cancellationToken: Cancellation);
+        await foreach (var part in snapshot.ResponseStream.ReadAllAsync(Cancellation))
         {
             part.Blob.WriteTo(saved);
         }

@@ -6,5 +6,5 @@ public abstract class IntegrationTest
     /// <summary>The timeout for conditions that eventually hold.</summary>
     public static TimeSpan Generous { get; } = Extended;
 
-    private protected static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 }

@@ -10,7 +10,7 @@ namespace Granary.Mvcc.Tests;
 public sealed class BatchEvaluationTests
 {
     [Fact]
-    public void Batches_of_random_writes_answer_and_change_what_the_model_does_one_by_one() =>
+    public void Batches_of_random_writes_have_the_responses_and_effects_of_the_sequential_model() =>
         Gen.Select(RandomRequests.Write.Array[1, 4].Array[1, 6], Gen.Long[0, 12].Array[6]).Seeded().Sample((batches, compactions) =>
         {
             var model = new ModelStore();
@@ -48,7 +48,7 @@ public sealed class BatchEvaluationTests
         }, iter: 2000);
 
     [Fact]
-    public void Deletions_that_name_no_key_one_by_one_answer_as_others_do_whatever_their_batch_did_before() =>
+    public void Bulk_deletions_respond_as_other_deletions_do_whatever_precedes_them_in_their_batch() =>
         Gen.Select(RandomRequests.Write.Array[0, 12], RandomRequests.Write.Array[1, 8], Gen.Int[0, 2])
         .Seeded().Sample((past, batch, listed) =>
         {
@@ -77,7 +77,7 @@ public sealed class BatchEvaluationTests
     [Theory]
     [InlineData(0, 1000)]
     [InlineData(1000, 0)]
-    public void A_deletion_of_large_pairs_names_no_key_and_holds_no_value(int keyBytes, int valueBytes)
+    public void A_deletion_of_large_key_values_names_no_key_and_holds_no_value(int keyBytes, int valueBytes)
     {
         var model = new ModelStore();
         for (var i = 0; i < 9; i++)
@@ -94,7 +94,7 @@ public sealed class BatchEvaluationTests
     }
 
     [Fact]
-    public void Effects_name_the_pair_that_they_supersede() =>
+    public void Effects_name_the_version_that_they_supersede() =>
         RandomRequests.Write.Array[1, 12].Seeded().Sample(requests =>
         {
             var model = new ModelStore();
@@ -121,7 +121,7 @@ public sealed class BatchEvaluationTests
         }, iter: 1000);
 
     [Fact]
-    public void A_batch_that_the_log_puts_further_behind_answers_as_if_it_had_been_decided_there() =>
+    public void A_batch_that_the_log_renumbers_responds_as_if_it_had_been_evaluated_at_its_position() =>
         Gen.Select(RandomRequests.Write.Array[1, 4], RandomRequests.Write.Array[1, 5], Gen.Int[1, 5])
         .Seeded().Sample((past, batch, others) =>
         {

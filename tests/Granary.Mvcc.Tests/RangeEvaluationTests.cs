@@ -6,7 +6,7 @@ namespace Granary.Mvcc.Tests;
 public sealed class RangeEvaluationTests
 {
     [Fact]
-    public void Random_ranges_answer_as_the_model_does_in_steps_of_any_length() =>
+    public void Random_ranges_match_the_model_in_steps_of_any_length() =>
         Gen.Select(RandomRequests.Write.Array[0, 20], RandomRequests.Range.Array[1, 10], Gen.Long[-1, 8], Gen.Int[1, 4], Gen.Int[0, 20])
         .Seeded().Sample((writes, ranges, compaction, step, stepsBefore) =>
         {

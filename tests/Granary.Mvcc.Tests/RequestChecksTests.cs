@@ -11,7 +11,7 @@ public sealed class RequestChecksTests
     private const int DeepestTxn = 40;
 
     [Fact]
-    public void A_txn_that_is_nested_too_deep_for_its_answer_to_be_read_is_refused()
+    public void A_txn_that_is_nested_too_deeply_for_its_response_to_be_parsed_is_rejected()
     {
         var txn = Nested<TxnRequest>(DeepestTxn, static inner => new TxnRequest { Success = { new RequestOp { RequestTxn = inner } } });
         Assert.Null(RequestChecks.Check(txn, maxOps: 1000));

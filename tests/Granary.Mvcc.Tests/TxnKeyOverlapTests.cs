@@ -19,14 +19,14 @@ public sealed class TxnKeyOverlapTests
         (1, RandomRequests.Delete.Select(delete => new RequestOp { RequestDeleteRange = delete })));
 
     [Fact]
-    public void They_are_those_that_looking_at_every_pair_of_writes_finds() =>
+    public void They_equal_those_of_a_comparison_of_all_pairs_of_writes() =>
         Txn(depth: 3).Where(txn => txn.Success.Count + txn.Failure.Count > 0).Seeded().Sample(
             txn => Assert.Equal(Puts(txn.Success) is null || Puts(txn.Failure) is null ? EtcdError.DuplicateKey : null, RequestChecks.Check(txn, MaxOps)),
             iter: 20_000);
 
     // A client can send this in one request, before it is authenticated.
     [Fact]
-    public void Many_deletions_beside_many_puts_are_soon_looked_through()
+    public void Many_deletions_and_many_puts_are_checked_quickly()
     {
         var deletes = new TxnRequest();
         var puts = new TxnRequest();

@@ -101,7 +101,7 @@ public sealed class HistoryCheckerTests
         Finds("condition did not hold", Changed(1, static call => call with { Operation = (Operation.Write)call.Operation with { IfModRevision = 0 } }));
 
     [Fact]
-    public void A_value_of_nobody_is_found() => Finds("nobody has written", Kept with { Log = [.. Kept.Log, new Change(12, "x", "x", null)], Final = [.. Kept.Final, new Pair("x", "x", 12)] });
+    public void A_value_that_no_client_wrote_is_found() => Finds("nobody has written", Kept with { Log = [.. Kept.Log, new Change(12, "x", "x", null)], Final = [.. Kept.Final, new Pair("x", "x", 12)] });
 
     [Fact]
     public void A_deletion_without_a_call_is_found() => Finds(
@@ -146,7 +146,7 @@ public sealed class HistoryCheckerTests
     public void A_lock_out_of_turn_is_found() => Finds("not the first", Changed(Kept.Calls.Count - 2, static call => call with { Answer = Yes(10) }));
 
     [Fact]
-    public void Other_pairs_at_the_end_are_found() => Finds("at the end", Kept with { Final = [] });
+    public void Different_final_key_values_are_found() => Finds("at the end", Kept with { Final = [] });
 
     [Fact]
     public void A_gap_in_a_watch_is_found() => Finds("where the log has", Watched([[Kept.Log[0]], [Kept.Log[3]]]));
@@ -173,7 +173,7 @@ public sealed class HistoryCheckerTests
         Finds("permitted, or not", And(At(37, 38, new Operation.Read("r", User: "user"), Yes(12, new Pair("r", "restricted", 12)))));
 
     [Fact]
-    public void A_write_without_an_answer_that_was_never_permitted_is_found() =>
+    public void A_write_without_a_response_that_was_never_permitted_is_found() =>
         Finds("permitted, or not", And(At(37, 38, new Operation.Write(["s"], "taken", User: "user"), null)) with
         {
             Log = [.. WithUser.Log, new Change(13, "s", "taken", null)],

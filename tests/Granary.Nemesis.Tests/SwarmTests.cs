@@ -20,7 +20,7 @@ public sealed class SwarmTests
     private readonly ConcurrentQueue<string> _failures = new();
     private readonly ITestOutputHelper _output = TestContext.Current.TestOutputHelper!;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
@@ -59,7 +59,7 @@ public sealed class SwarmTests
     private Task RunAll(IEnumerable<Scenario> scenarios)
     {
         var jobs = Tier.Count(quick: 2, full: 2, "GRANARY_NEMESIS_JOBS");
-        return Parallel.ForEachAsync(scenarios, new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = Stop }, Run);
+        return Parallel.ForEachAsync(scenarios, new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = Cancellation }, Run);
     }
 
     private async ValueTask Run(Scenario scenario, CancellationToken cancellationToken)

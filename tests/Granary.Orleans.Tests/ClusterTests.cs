@@ -16,7 +16,7 @@ public sealed class ClusterTests(BothServers servers)
 {
     private const int Queues = 8;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd)]
@@ -42,17 +42,17 @@ public sealed class ClusterTests(BothServers servers)
                     return count >= Least && silos.Count == 2;
                 },
                 Generous,
-                Stop);
+                Cancellation);
 
             // The other silos learn immediately that this one has stopped, and take over its grains.
-            await second.StopAsync(Stop);
+            await second.StopAsync(Cancellation);
             for (var number = 0; number < count; number++)
             {
                 Assert.Equal(number + 1, await grains.GetGrain<ICounterGrain>($"grain-{number}").Add(1));
             }
 
-            await client.StopAsync(Stop);
-            await first.StopAsync(Stop);
+            await client.StopAsync(Cancellation);
+            await first.StopAsync(Cancellation);
         }
 
         using var later = await Silo(product, clusterId, "later");
@@ -67,7 +67,7 @@ public sealed class ClusterTests(BothServers servers)
         Assert.Equal(0, await cleared.Value());
         await cleared.Rest();
         Assert.Equal(3, await cleared.Add(3));
-        await later.StopAsync(Stop);
+        await later.StopAsync(Cancellation);
     }
 
     [Theory]
@@ -84,14 +84,14 @@ public sealed class ClusterTests(BothServers servers)
             "the second is known to be active",
             () => Task.FromResult(membership.CurrentSnapshot.Members.Values.Count(static member => member.Status == global::Orleans.Runtime.SiloStatus.Active) == 2),
             Generous,
-            Stop);
-        await second.StopAsync(Stop);
+            Cancellation);
+        await second.StopAsync(Cancellation);
         await Eventually.Holds(
             "the second is known to be gone",
             () => Task.FromResult(membership.CurrentSnapshot.Members.Values.Count(static member => member.Status == global::Orleans.Runtime.SiloStatus.Active) == 1),
             Generous,
-            Stop);
-        await first.StopAsync(Stop);
+            Cancellation);
+        await first.StopAsync(Cancellation);
     }
 
     [Theory]
@@ -105,18 +105,18 @@ public sealed class ClusterTests(BothServers servers)
         {
             var grain = Reminded(first);
             await grain.Begin(period);
-            await Eventually.Holds("it is reminded", async () => await grain.Count() >= 2, Generous, Stop);
-            await first.StopAsync(Stop);
+            await Eventually.Holds("it is reminded", async () => await grain.Count() >= 2, Generous, Cancellation);
+            await first.StopAsync(Cancellation);
         }
 
         using var later = await Silo(product, clusterId, "later");
         var again = Reminded(later);
         var before = await again.Count();
-        await Eventually.Holds("it is reminded by another silo", async () => await again.Count() >= before + 2, Generous, Stop);
+        await Eventually.Holds("it is reminded by another silo", async () => await again.Count() >= before + 2, Generous, Cancellation);
         await again.End();
         await using var store = new GranaryClient(servers.Of(product).Address);
-        Assert.Equal(0, (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/reminders/"), cancellationToken: Stop)).Count);
-        await later.StopAsync(Stop);
+        Assert.Equal(0, (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/reminders/"), cancellationToken: Cancellation)).Count);
+        await later.StopAsync(Cancellation);
 
         static IRemindedGrain Reminded(IHost silo) => silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IRemindedGrain>("reminded");
     }
@@ -129,22 +129,22 @@ public sealed class ClusterTests(BothServers servers)
         var clusterId = Guid.NewGuid().ToString("N");
         await using var store = new GranaryClient(servers.Of(product).Address);
         using var first = await Silo(product, clusterId, "first");
-        await Eventually.Holds("one silo has all queues", async () => await Tokens() is { Count: Queues }, Generous, Stop);
+        await Eventually.Holds("one silo has all queues", async () => await Tokens() is { Count: Queues }, Generous, Cancellation);
 
         // A lost lease is acquired again, and the others are kept.
         var kept = (await Tokens())[1..];
-        await store.RevokeLeaseAsync(long.Parse((await Tokens())[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture), Stop);
-        await Eventually.Holds("it has all again", async () => await Tokens() is { Count: Queues } now && kept.All(now.Contains), Generous, Stop);
+        await store.RevokeLeaseAsync(long.Parse((await Tokens())[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture), Cancellation);
+        await Eventually.Holds("it has all again", async () => await Tokens() is { Count: Queues } now && kept.All(now.Contains), Generous, Cancellation);
         var before = await Tokens();
         using var second = await Silo(product, clusterId, "second");
-        await Eventually.Holds("the other one has some of them", async () => await Tokens() is { Count: Queues } now && now.Except(before).Count() == Queues / 2, Generous, Stop);
-        await second.StopAsync(Stop);
-        await Eventually.Holds("the one that is left has all", async () => await Tokens() is { Count: Queues }, Generous, Stop);
-        await first.StopAsync(Stop);
-        await Eventually.Holds("nobody has any", async () => await Tokens() is [], Generous, Stop);
+        await Eventually.Holds("the other one has some of them", async () => await Tokens() is { Count: Queues } now && now.Except(before).Count() == Queues / 2, Generous, Cancellation);
+        await second.StopAsync(Cancellation);
+        await Eventually.Holds("the one that is left has all", async () => await Tokens() is { Count: Queues }, Generous, Cancellation);
+        await first.StopAsync(Cancellation);
+        await Eventually.Holds("nobody has any", async () => await Tokens() is [], Generous, Cancellation);
 
         async Task<List<string>> Tokens() =>
-            [.. (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/leases/"), cancellationToken: Stop)).KeyValues.Select(static pair => pair.Value.ToString())];
+            [.. (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/leases/"), cancellationToken: Cancellation)).KeyValues.Select(static pair => pair.Value.ToString())];
     }
 
     [Theory]
@@ -168,27 +168,27 @@ public sealed class ClusterTests(BothServers servers)
                 return silos.Count >= Least && silos.Contains("first") && silos.Contains("second");
             },
             Generous,
-            Stop);
+            Cancellation);
 
         // The directory also contains Orleans' own grains.
-        var entries = (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/directory/default/grains/counter"), cancellationToken: Stop)).KeyValues;
+        var entries = (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/directory/default/grains/counter"), cancellationToken: Cancellation)).KeyValues;
         Assert.Equal(silos.Count, entries.Count);
         var secondPort = second.Services.GetRequiredService<global::Orleans.Runtime.ILocalSiloDetails>().SiloAddress.Endpoint.Port;
         Assert.Equal(silos.Count(static name => name == "second"), entries.Count(entry => entry.Value.ToString().Contains($":{secondPort}@", StringComparison.Ordinal)));
 
-        await second.StopAsync(Stop);
+        await second.StopAsync(Cancellation);
         await Eventually.Holds(
             "nothing of it is left",
-            async () => !(await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/directory/default/"), cancellationToken: Stop)).KeyValues
+            async () => !(await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/directory/default/"), cancellationToken: Cancellation)).KeyValues
                 .Any(entry => $"{entry.Key} {entry.Value}".Contains($":{secondPort}@", StringComparison.Ordinal)),
             Generous,
-            Stop);
+            Cancellation);
         for (var number = 0; number < silos.Count; number++)
         {
             Assert.Equal("first", await grains.GetGrain<ICounterGrain>($"grain-{number}").SiloName());
         }
 
-        await first.StopAsync(Stop);
+        await first.StopAsync(Cancellation);
     }
 
     [Fact]
@@ -205,13 +205,13 @@ public sealed class ClusterTests(BothServers servers)
         });
         builder.UseOrleans(silo => silo.UseLocalhostClustering(LoopbackPorts.Take(), gateway, null, clusterId, clusterId).AddGranaryGrainStorageAsDefault());
         using var silo = builder.Build();
-        await silo.StartAsync(Stop);
+        await silo.StartAsync(Cancellation);
 
         // This Orleans client registers nothing from Granary.
         builder = Host.CreateApplicationBuilder();
         builder.Logging.ClearProviders();
         using var client = builder.UseOrleansClient(orleans => orleans.UseLocalhostClustering(gateway, clusterId, clusterId)).Build();
-        await client.StartAsync(Stop);
+        await client.StartAsync(Cancellation);
         var grain = client.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("a");
         var compacted = await Assert.ThrowsAsync<CompactedException>(() => grain.FailCompacted(7));
         Assert.Equal((7, Grpc.Core.StatusCode.OutOfRange), (compacted.CompactRevision, compacted.StatusCode));
@@ -220,7 +220,7 @@ public sealed class ClusterTests(BothServers servers)
         var cause = Assert.IsType<GranaryException>((await Assert.ThrowsAnyAsync<Exception>(() => grain.Add(1))).InnerException);
         Assert.Equal(Grpc.Core.StatusCode.Unavailable, cause.StatusCode);
         Assert.NotNull(cause.InnerException);
-        await silo.StopAsync(Stop);
+        await silo.StopAsync(Cancellation);
     }
 
     private async Task<IHost> Silo(Product product, string clusterId, string name, Action<ClusterMembershipOptions>? configure = null, bool gossips = true)
@@ -251,7 +251,7 @@ public sealed class ClusterTests(BothServers servers)
             })
             .ConfigureEndpoints(IPAddress.Loopback, LoopbackPorts.Take(), LoopbackPorts.Take()));
         var host = builder.Build();
-        await host.StartAsync(Stop);
+        await host.StartAsync(Cancellation);
         return host;
     }
 
@@ -264,7 +264,7 @@ public sealed class ClusterTests(BothServers servers)
             .UseGranaryClustering()
             .Configure<ClusterOptions>(options => (options.ClusterId, options.ServiceId) = (clusterId, clusterId)));
         var host = builder.Build();
-        await host.StartAsync(Stop);
+        await host.StartAsync(Cancellation);
         return host;
     }
 }

@@ -11,25 +11,25 @@ namespace Granary.Orleans.Tests;
 /// <summary>Providers that are selected by configuration alone.</summary>
 public sealed class ConfigurationTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task The_readmes_configuration_gives_a_silo_and_a_client_every_provider()
     {
-        await using var server = await Server.Start(Product.Granary, Stop, "--engine=memory");
-        var readme = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "src/Granary.Orleans/README.md"), Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=memory");
+        var readme = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "src/Granary.Orleans/README.md"), Cancellation);
         var json = readme.Split("```json")[1].Split("```")[0].Replace("http://localhost:2379", server.Address, StringComparison.Ordinal);
         using var silo = Builder(json).UseOrleans(static _ => { }).Build();
-        await silo.StartAsync(Stop);
+        await silo.StartAsync(Cancellation);
         using var client = Builder(json).UseOrleansClient().Build();
-        await client.StartAsync(Stop);
+        await client.StartAsync(Cancellation);
 
         Assert.Equal(7, await client.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("configured").Add(7));
-        var keys = (await silo.Services.GetRequiredService<IGranaryClient>().RangeAsync(KeyRange.Prefix("orleans/"), cancellationToken: Stop)).KeyValues;
+        var keys = (await silo.Services.GetRequiredService<IGranaryClient>().RangeAsync(KeyRange.Prefix("orleans/"), cancellationToken: Cancellation)).KeyValues;
         Assert.Superset(new HashSet<string> { "membership", "storage", "directory" }, keys.Select(static one => one.Key.ToString().Split('/')[2]).ToHashSet());
         Assert.IsType<Reminders.GranaryReminderTable>(silo.Services.GetRequiredService<IReminderTable>());
-        await client.StopAsync(Stop);
-        await silo.StopAsync(Stop);
+        await client.StopAsync(Cancellation);
+        await silo.StopAsync(Cancellation);
     }
 
     [Fact]

@@ -18,7 +18,7 @@ public sealed class GrainDirectoryTests(BothServers servers)
 
     private readonly string _cluster = Guid.NewGuid().ToString("N");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd)]
@@ -27,55 +27,55 @@ public sealed class GrainDirectoryTests(BothServers servers)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var directory = Directory(client);
-        Assert.Null(await directory.Lookup(Grain, Stop));
+        Assert.Null(await directory.Lookup(Grain, Cancellation));
         var (there, other) = (Address(First), Address(Second));
-        Assert.Equal(there, await directory.Register(there, Stop));
-        Assert.Equal(there, await directory.Register(other, Stop));
-        Assert.Equal(there, await directory.Register(there, Stop));
-        Assert.Equal(there, await directory.Lookup(Grain, Stop));
-        Assert.Equal(there.MembershipVersion, (await directory.Lookup(Grain, Stop))!.MembershipVersion);
+        Assert.Equal(there, await directory.Register(there, Cancellation));
+        Assert.Equal(there, await directory.Register(other, Cancellation));
+        Assert.Equal(there, await directory.Register(there, Cancellation));
+        Assert.Equal(there, await directory.Lookup(Grain, Cancellation));
+        Assert.Equal(there.MembershipVersion, (await directory.Lookup(Grain, Cancellation))!.MembershipVersion);
 
-        await directory.Unregister(other, Stop);
-        Assert.Equal(there, await directory.Lookup(Grain, Stop));
-        await directory.Unregister(there, Stop);
-        await directory.Unregister(there, Stop);
-        Assert.Null(await directory.Lookup(Grain, Stop));
+        await directory.Unregister(other, Cancellation);
+        Assert.Equal(there, await directory.Lookup(Grain, Cancellation));
+        await directory.Unregister(there, Cancellation);
+        await directory.Unregister(there, Cancellation);
+        Assert.Null(await directory.Lookup(Grain, Cancellation));
         Assert.Empty(await Keys(client));
     }
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Who_knows_where_it_was_enters_it_anew(Product product)
+    public async Task A_registration_that_names_the_previous_address_replaces_it(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var directory = Directory(client);
         var (before, now, later) = (Address(First), Address(Second), Address(Second));
-        Assert.Equal(before, await directory.Register(before, null, Stop));
-        Assert.Equal(before, await directory.Register(now, later, Stop));
-        Assert.Equal(now, await directory.Register(now, before, Stop));
-        Assert.Equal(now, await directory.Register(later, before, Stop));
-        Assert.Equal(later, await directory.Register(later, now, Stop));
+        Assert.Equal(before, await directory.Register(before, null, Cancellation));
+        Assert.Equal(before, await directory.Register(now, later, Cancellation));
+        Assert.Equal(now, await directory.Register(now, before, Cancellation));
+        Assert.Equal(now, await directory.Register(later, before, Cancellation));
+        Assert.Equal(later, await directory.Register(later, now, Cancellation));
         Assert.Equal(2, (await Keys(client)).Count);
-        await directory.Unregister(later, Stop);
-        Assert.Equal(now, await directory.Register(now, before, Stop));
-        await directory.Unregister(now, Stop);
+        await directory.Unregister(later, Cancellation);
+        Assert.Equal(now, await directory.Register(now, before, Cancellation));
+        await directory.Unregister(now, Cancellation);
         Assert.Empty(await Keys(client));
     }
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Of_many_who_enter_it_at_once_all_learn_of_the_same_one(Product product)
+    public async Task Concurrent_registrations_all_return_the_same_one(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var directory = Directory(client);
         var before = Address(First);
-        await directory.Register(before, Stop);
-        var learned = await Task.WhenAll(Enumerable.Range(0, 32).Select(async _ => await directory.Register(Address(Second), before, Stop)));
+        await directory.Register(before, Cancellation);
+        var learned = await Task.WhenAll(Enumerable.Range(0, 32).Select(async _ => await directory.Register(Address(Second), before, Cancellation)));
         Assert.NotEqual(before, learned[0]);
         Assert.All(learned, one => Assert.Equal(learned[0], one));
-        Assert.Equal(learned[0], await directory.Lookup(Grain, Stop));
+        Assert.Equal(learned[0], await directory.Lookup(Grain, Cancellation));
     }
 
     [Theory]
@@ -86,15 +86,15 @@ public sealed class GrainDirectoryTests(BothServers servers)
         await using var client = new GranaryClient(servers.Of(product).Address);
         var directory = Directory(client);
         var addresses = Enumerable.Range(0, 200).Select(static number => Address(number % 4 == 0 ? Second : First, $"grain-{number}")).ToList();
-        await Task.WhenAll(addresses.Select(address => directory.Register(address, Stop)));
-        await directory.UnregisterSilos([First], Stop);
+        await Task.WhenAll(addresses.Select(address => directory.Register(address, Cancellation)));
+        await directory.UnregisterSilos([First], Cancellation);
         foreach (var address in addresses)
         {
-            Assert.Equal(Second.Equals(address.SiloAddress) ? address : null, await directory.Lookup(address.GrainId, Stop));
+            Assert.Equal(Second.Equals(address.SiloAddress) ? address : null, await directory.Lookup(address.GrainId, Cancellation));
         }
 
         Assert.Equal(100, (await Keys(client)).Count);
-        await directory.UnregisterSilos([First, Second], Stop);
+        await directory.UnregisterSilos([First, Second], Cancellation);
         Assert.Empty(await Keys(client));
     }
 
@@ -107,7 +107,7 @@ public sealed class GrainDirectoryTests(BothServers servers)
     };
 
     private async Task<IReadOnlyList<KeyValue>> Keys(GranaryClient client) =>
-        (await client.RangeAsync(KeyRange.Prefix($"orleans/{_cluster}/"), cancellationToken: Stop)).KeyValues;
+        (await client.RangeAsync(KeyRange.Prefix($"orleans/{_cluster}/"), cancellationToken: Cancellation)).KeyValues;
 
     private GranaryGrainDirectory Directory(GranaryClient client) => new("name", client, Options.Create(new ClusterOptions { ClusterId = _cluster }), NullLogger<GranaryGrainDirectory>.Instance);
 }

@@ -24,7 +24,7 @@ public sealed class GrainStorageTests(BothServers servers)
 
     private readonly string _service = Guid.NewGuid().ToString("N");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd, 10)]
@@ -66,7 +66,7 @@ public sealed class GrainStorageTests(BothServers servers)
     [InlineData(Product.Etcd, 300_000)]
     [InlineData(Product.Granary, 10)]
     [InlineData(Product.Granary, 300_000)]
-    public async Task Of_many_who_write_at_once_each_state_is_followed_by_one(Product product, int bytes)
+    public async Task Each_state_has_one_successor_under_concurrent_writers(Product product, int bytes)
     {
         const int Writers = 8;
         const int Writes = 5;
@@ -90,7 +90,7 @@ public sealed class GrainStorageTests(BothServers servers)
                 }
                 catch (InconsistentStateException)
                 {
-                    Stop.ThrowIfCancellationRequested();
+                    Cancellation.ThrowIfCancellationRequested();
                 }
             }
         }));
@@ -108,7 +108,7 @@ public sealed class GrainStorageTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Who_has_not_seen_a_state_neither_writes_nor_clears_it(Product product)
+    public async Task A_grain_with_an_outdated_state_neither_writes_nor_clears_it(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var storage = Storage(client);
@@ -166,7 +166,7 @@ public sealed class GrainStorageTests(BothServers servers)
     }
 
     private async Task<IReadOnlyList<KeyValue>> Keys(GranaryClient client) =>
-        (await client.RangeAsync(KeyRange.Prefix($"orleans/{_service}/"), cancellationToken: Stop)).KeyValues;
+        (await client.RangeAsync(KeyRange.Prefix($"orleans/{_service}/"), cancellationToken: Cancellation)).KeyValues;
 
     private GranaryGrainStorage Storage(GranaryClient client, int pieceBytes = ChunkBytes) => new(
         "Default",

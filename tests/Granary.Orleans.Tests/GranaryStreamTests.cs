@@ -13,42 +13,42 @@ public sealed class GranaryStreamTests(BothServers servers)
 {
     private readonly string _prefix = servers.NewPrefix();
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task A_grain_is_told_of_its_prefixes_from_any_revision_on(Product product)
+    public async Task A_grain_receives_the_events_of_its_prefixes_from_any_revision(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         using var silo = await Silo(servers.Of(product));
-        var first = (await client.Txn().Then(Op.Put(_prefix + "a/1", "1"), Op.Put(_prefix + "b/1", "1"), Op.Put(_prefix + "a/2", "1")).CommitAsync(Stop)).Revision;
-        var second = (await client.PutAsync(_prefix + "c/1", "1", cancellationToken: Stop)).Revision;
+        var first = (await client.Txn().Then(Op.Put(_prefix + "a/1", "1"), Op.Put(_prefix + "b/1", "1"), Op.Put(_prefix + "a/2", "1")).CommitAsync(Cancellation)).Revision;
+        var second = (await client.PutAsync(_prefix + "c/1", "1", cancellationToken: Cancellation)).Revision;
         var grain = Grain(silo, "follower");
         await grain.Follow(_prefix + "a/", first);
         await grain.Follow(_prefix + "c/", second);
-        var third = (await client.DeleteAsync(KeyRange.Prefix(_prefix), cancellationToken: Stop)).Revision;
-        await Eventually.Holds("all is told", async () => (await grain.Notes()).Count == 4, Generous, Stop);
+        var third = (await client.DeleteAsync(KeyRange.Prefix(_prefix), cancellationToken: Cancellation)).Revision;
+        await Eventually.Holds("all is told", async () => (await grain.Notes()).Count == 4, Generous, Cancellation);
         Assert.Equal(
             new[] { $"{first} {_prefix}a/1 {_prefix}a/2", $"{second} {_prefix}c/1", $"{third} {_prefix}a/1 {_prefix}a/2", $"{third} {_prefix}c/1" }.Order(StringComparer.Ordinal),
             (await grain.Notes()).Order(StringComparer.Ordinal));
-        await silo.StopAsync(Stop);
+        await silo.StopAsync(Cancellation);
     }
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Nothing_is_missed_or_told_twice_over_deactivations_and_refusals(Product product)
+    public async Task No_event_is_missed_or_delivered_twice_across_deactivations_and_failures(Product product)
     {
         const int Changes = 60;
         await using var client = new GranaryClient(servers.Of(product).Address);
         using var silo = await Silo(servers.Of(product));
         var grain = Grain(silo, "sleeper");
-        await grain.Follow(_prefix, (await client.GetStatusAsync(Stop)).Revision + 1);
+        await grain.Follow(_prefix, (await client.GetStatusAsync(Cancellation)).Revision + 1);
         var expected = new List<string>();
         for (var i = 0; i < Changes; i++)
         {
-            expected.Add($"{(await client.PutAsync($"{_prefix}{i}", "1", cancellationToken: Stop)).Revision} {_prefix}{i}");
+            expected.Add($"{(await client.PutAsync($"{_prefix}{i}", "1", cancellationToken: Cancellation)).Revision} {_prefix}{i}");
             if (i is 20 or 40)
             {
                 await grain.GoAway();
@@ -59,57 +59,57 @@ public sealed class GranaryStreamTests(BothServers servers)
             }
         }
 
-        await Eventually.Holds("all is told", async () => (await grain.Notes()).Count >= Changes, Generous, Stop);
+        await Eventually.Holds("all is told", async () => (await grain.Notes()).Count >= Changes, Generous, Cancellation);
         Assert.Equal(expected, await grain.Notes());
         Assert.Equal(3, await grain.Activations());
-        await silo.StopAsync(Stop);
+        await silo.StopAsync(Cancellation);
     }
 
     [Fact]
-    public async Task A_grain_is_not_told_within_a_call_that_waits()
+    public async Task A_grain_gets_no_delivery_within_a_waiting_call()
     {
         var server = servers.Of(Product.Granary);
         await using var client = new GranaryClient(server.Address);
         using var silo = await Silo(server);
         var grain = Grain(silo, "paused");
-        await grain.Follow(_prefix, (await client.GetStatusAsync(Stop)).Revision + 1);
+        await grain.Follow(_prefix, (await client.GetStatusAsync(Cancellation)).Revision + 1);
         var pause = grain.Pause();
         for (var i = 0; i < 100; i++)
         {
-            await client.PutAsync($"{_prefix}{i}", "1", cancellationToken: Stop);
+            await client.PutAsync($"{_prefix}{i}", "1", cancellationToken: Cancellation);
         }
 
         await silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IPausedGrain>("paused").Resume();
         await pause;
-        await Eventually.Holds("all is told", async () => (await grain.Notes()).Count == 100, Generous, Stop);
+        await Eventually.Holds("all is told", async () => (await grain.Notes()).Count == 100, Generous, Cancellation);
         Assert.DoesNotContain(await grain.Notes(), note => note.EndsWith("within a call", StringComparison.Ordinal));
-        await silo.StopAsync(Stop);
+        await silo.StopAsync(Cancellation);
     }
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task What_is_compacted_is_told_as_such_and_a_server_that_is_killed_is_not(Product product)
+    public async Task A_compaction_is_reported_and_a_killed_server_is_not(Product product)
     {
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         await using var client = new GranaryClient(server.Address);
         using var silo = await Silo(server);
-        await client.PutAsync("a", "1", cancellationToken: Stop);
-        var last = (await client.PutAsync("a", "2", cancellationToken: Stop)).Revision;
-        await client.CompactAsync(last, cancellationToken: Stop);
+        await client.PutAsync("a", "1", cancellationToken: Cancellation);
+        var last = (await client.PutAsync("a", "2", cancellationToken: Cancellation)).Revision;
+        await client.CompactAsync(last, cancellationToken: Cancellation);
         var late = Grain(silo, "late");
         await late.Follow("a", 1);
-        await Eventually.Holds("it is told", async () => (await late.Notes()) is [nameof(CompactedException)], Generous, Stop);
+        await Eventually.Holds("it is told", async () => (await late.Notes()) is [nameof(CompactedException)], Generous, Cancellation);
 
         var follower = Grain(silo, "follower");
         await follower.Follow("b", last + 1);
-        await client.PutAsync("b", "1", cancellationToken: Stop);
-        await Eventually.Holds("it is told", async () => (await follower.Notes()).Count == 1, Generous, Stop);
-        await server.Kill(Stop);
-        await server.StartAgain(Stop);
-        await client.PutAsync("b", "2", cancellationToken: Stop);
-        await Eventually.Holds("it is told again", async () => (await follower.Notes()).Count == 2, Generous, Stop);
-        await silo.StopAsync(Stop);
+        await client.PutAsync("b", "1", cancellationToken: Cancellation);
+        await Eventually.Holds("it is told", async () => (await follower.Notes()).Count == 1, Generous, Cancellation);
+        await server.Kill(Cancellation);
+        await server.StartAgain(Cancellation);
+        await client.PutAsync("b", "2", cancellationToken: Cancellation);
+        await Eventually.Holds("it is told again", async () => (await follower.Notes()).Count == 2, Generous, Cancellation);
+        await silo.StopAsync(Cancellation);
     }
 
     [Fact]
@@ -120,15 +120,15 @@ public sealed class GranaryStreamTests(BothServers servers)
         using var silo = await Silo(server, static collection => (collection.CollectionQuantum, collection.CollectionAge) = (TimeSpan.FromSeconds(2), TimeSpan.FromSeconds(12)));
         var grains = silo.Services.GetRequiredService<IGrainFactory>();
         var follower = Grain(silo, "quiet");
-        await follower.Follow(_prefix, (await client.GetStatusAsync(Stop)).Revision + 1);
+        await follower.Follow(_prefix, (await client.GetStatusAsync(Cancellation)).Revision + 1);
         var idle = grains.GetGrain<ICounterGrain>("idle");
         await idle.Value();
 
         // The grain that was called last is deactivated last.
         var management = grains.GetGrain<IManagementGrain>(0);
-        await Eventually.Holds("an idle grain is put away", async () => !await IsActive(idle), Generous, Stop);
+        await Eventually.Holds("an idle grain is put away", async () => !await IsActive(idle), Generous, Cancellation);
         Assert.True(await IsActive(follower));
-        await silo.StopAsync(Stop);
+        await silo.StopAsync(Cancellation);
 
         async Task<bool> IsActive(IAddressable grain) => (await management.GetDetailedGrainStatistics()).Any(one => one.GrainId == grain.GetGrainId());
     }
@@ -143,7 +143,7 @@ public sealed class GranaryStreamTests(BothServers servers)
         builder.UseOrleans(silo => silo.UseLocalhostClustering(LoopbackPorts.Take(), LoopbackPorts.Take()).AddMemoryGrainStorageAsDefault()
             .Configure<GrainCollectionOptions>(options => collection?.Invoke(options)));
         var host = builder.Build();
-        await host.StartAsync(Stop);
+        await host.StartAsync(Cancellation);
         return host;
     }
 }

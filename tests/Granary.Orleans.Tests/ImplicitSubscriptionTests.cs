@@ -16,30 +16,30 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     private readonly string _service = Guid.NewGuid().ToString("N");
     private readonly string _name = Guid.NewGuid().ToString("N");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task A_key_has_its_grain_told_and_no_other(Product product)
+    public async Task A_key_notifies_only_its_own_grain(Product product)
     {
         var server = servers.Of(product);
         await using var client = new GranaryClient(server.Address);
-        var before = await client.PutAsync(Key("/a"), "0", cancellationToken: Stop);
+        var before = await client.PutAsync(Key("/a"), "0", cancellationToken: Cancellation);
         using var silo = await Silo(server);
         await IsFollowed(client);
-        var first = (await client.Txn().Then(Op.Put(Key("/a"), "1"), Op.Put(Key(), "1"), Op.Put(Key("0/a"), "1")).CommitAsync(Stop)).Revision;
+        var first = (await client.Txn().Then(Op.Put(Key("/a"), "1"), Op.Put(Key(), "1"), Op.Put(Key("0/a"), "1")).CommitAsync(Cancellation)).Revision;
         foreach (var name in (string[])["", " /x", "\t", "\u2003/x", new string('n', 1_000_000)])
         {
-            await client.PutAsync(ToldGrain.Prefix + name, "names no grain", cancellationToken: Stop);
+            await client.PutAsync(ToldGrain.Prefix + name, "names no grain", cancellationToken: Cancellation);
         }
 
-        var second = (await client.DeleteAsync(KeyRange.Prefix(Key("/")), cancellationToken: Stop)).Revision;
-        await Eventually.Holds("all changes arrive", async () => (await Notes(silo)).Count >= 3, Extended, Stop);
+        var second = (await client.DeleteAsync(KeyRange.Prefix(Key("/")), cancellationToken: Cancellation)).Revision;
+        await Eventually.Holds("all changes arrive", async () => (await Notes(silo)).Count >= 3, Extended, Cancellation);
         Assert.Equal([$"{first} {Key()}", $"{first} {Key("/a")} was 0", $"{second} -{Key("/a")} was 1"], (await Notes(silo)).OrderBy(static note => note.Length));
         Assert.Equal([$"{first} {Key("0/a")}"], await Notes(silo, _name + "0"));
         Assert.True(before.Revision < first);
-        await silo.StopAsync(Stop);
+        await silo.StopAsync(Cancellation);
     }
 
     [Theory]
@@ -57,11 +57,11 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         silos.Push(await Silo(server));
         for (var i = 0; i < Changes; i++)
         {
-            expected.Add($"{(await client.PutAsync(Key($"/{i}"), "1", cancellationToken: Stop)).Revision} {Key($"/{i}")}");
+            expected.Add($"{(await client.PutAsync(Key($"/{i}"), "1", cancellationToken: Cancellation)).Revision} {Key($"/{i}")}");
             if (i is 20 or 60)
             {
                 using var gone = silos.Pop();
-                await gone.StopAsync(Stop);
+                await gone.StopAsync(Cancellation);
             }
             else if (i is 40 or 80)
             {
@@ -74,11 +74,11 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         }
 
         var last = silos.Peek();
-        await Eventually.Holds("all changes arrive", async () => (await Notes(last)).Contains(expected[^1]), Extended, Stop);
+        await Eventually.Holds("all changes arrive", async () => (await Notes(last)).Contains(expected[^1]), Extended, Cancellation);
         Assert.Equal(expected, (await Notes(last)).Distinct());
         while (silos.TryPop(out var silo))
         {
-            await silo.StopAsync(Stop);
+            await silo.StopAsync(Cancellation);
             silo.Dispose();
         }
     }
@@ -86,42 +86,42 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task What_was_compacted_while_there_was_no_silo_is_told_as_it_is(Product product)
+    public async Task The_current_state_is_delivered_after_a_compaction_while_no_silo_ran(Product product)
     {
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         await using var client = new GranaryClient(server.Address);
         using (var silo = await Silo(server))
         {
             await IsFollowed(client);
-            await silo.StopAsync(Stop);
+            await silo.StopAsync(Cancellation);
         }
 
-        await client.PutAsync(Key("/a"), "1", cancellationToken: Stop);
-        await client.PutAsync(Key("/b"), "1", cancellationToken: Stop);
-        await client.DeleteAsync(Key("/b"), cancellationToken: Stop);
+        await client.PutAsync(Key("/a"), "1", cancellationToken: Cancellation);
+        await client.PutAsync(Key("/b"), "1", cancellationToken: Cancellation);
+        await client.DeleteAsync(Key("/b"), cancellationToken: Cancellation);
 
         // More changes than one delivery holds, in an order other than key order.
         var now = 0L;
         var expected = new List<string>();
         for (var i = 1300; i > 0; i--)
         {
-            now = (await client.PutAsync(Key($"/{i:0000}"), "1", cancellationToken: Stop)).Revision;
+            now = (await client.PutAsync(Key($"/{i:0000}"), "1", cancellationToken: Cancellation)).Revision;
             expected.Add($"{now} now {Key($"/{i:0000}")}");
         }
 
-        now = (await client.PutAsync(Key("/a"), "2", cancellationToken: Stop)).Revision;
+        now = (await client.PutAsync(Key("/a"), "2", cancellationToken: Cancellation)).Revision;
         expected.Add($"{now} now {Key("/a")}");
-        await client.CompactAsync(now, cancellationToken: Stop);
+        await client.CompactAsync(now, cancellationToken: Cancellation);
         using var later = await Silo(server);
-        await Eventually.Holds("the changes arrive", async () => (await Notes(later)).Count >= expected.Count, Extended, Stop);
+        await Eventually.Holds("the changes arrive", async () => (await Notes(later)).Count >= expected.Count, Extended, Cancellation);
         Assert.Equal(expected, await Notes(later));
-        var next = (await client.PutAsync(Key("/a"), "3", cancellationToken: Stop)).Revision;
-        await Eventually.Holds("it resumes", async () => (await Notes(later))[^1] == $"{next} {Key("/a")} was 2", Extended, Stop);
-        await later.StopAsync(Stop);
+        var next = (await client.PutAsync(Key("/a"), "3", cancellationToken: Cancellation)).Revision;
+        await Eventually.Holds("it resumes", async () => (await Notes(later))[^1] == $"{next} {Key("/a")} was 2", Extended, Cancellation);
+        await later.StopAsync(Cancellation);
     }
 
     [Fact]
-    public void What_cannot_be_is_said_at_the_start()
+    public void Invalid_implicit_subscriptions_are_reported_at_the_start()
     {
         using var silo = Builder(servers.Of(Product.Granary)).Build();
         var types = silo.Services.GetRequiredService<GrainTypeResolver>();
@@ -147,14 +147,14 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     private Task IsFollowed(GranaryClient client) => Eventually.Holds(
         "it is noted from where on",
         async () => (await client.RangeAsync(
-            KeyRange.Prefix(ImplicitSubscription.CheckpointPrefix(_service)), cancellationToken: Stop)).Count == 1,
+            KeyRange.Prefix(ImplicitSubscription.CheckpointPrefix(_service)), cancellationToken: Cancellation)).Count == 1,
         Extended,
-        Stop);
+        Cancellation);
 
     private async Task<IHost> Silo(Server server)
     {
         var host = Builder(server).Build();
-        await host.StartAsync(Stop);
+        await host.StartAsync(Cancellation);
         return host;
     }
 

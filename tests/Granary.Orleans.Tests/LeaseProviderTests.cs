@@ -14,12 +14,12 @@ public sealed class LeaseProviderTests(BothServers servers)
 
     private readonly string _service = Guid.NewGuid().ToString("N");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task What_one_has_nobody_else_gets_until_it_is_released(Product product)
+    public async Task No_other_contender_gets_it_until_the_holder_releases_it(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var leases = Provider(client);
@@ -50,7 +50,7 @@ public sealed class LeaseProviderTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task What_nobody_renews_another_one_gets(Product product)
+    public async Task Another_holder_gets_a_lease_that_is_not_renewed(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var leases = Provider(client);
@@ -64,7 +64,7 @@ public sealed class LeaseProviderTests(BothServers servers)
                 return (await leases.Acquire(Category, [new LeaseRequest("left", Long)]))[0].StatusCode == ResponseCode.OK;
             },
             Generous,
-            Stop);
+            Cancellation);
         Assert.Equal(ResponseCode.LeaseNotAvailable, (await leases.Acquire(Category, [new LeaseRequest("kept", Long)]))[0].StatusCode);
         Assert.Equal(ResponseCode.InvalidToken, (await leases.Renew(Category, [left]))[0].StatusCode);
     }
@@ -72,7 +72,7 @@ public sealed class LeaseProviderTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Of_many_who_ask_at_once_one_gets_it(Product product)
+    public async Task One_of_many_concurrent_contenders_gets_it(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var leases = Provider(client);
@@ -80,9 +80,9 @@ public sealed class LeaseProviderTests(BothServers servers)
         Assert.Single(results, static one => one.StatusCode == ResponseCode.OK);
         Assert.All(results.Where(static one => one.StatusCode != ResponseCode.OK), static one => Assert.Equal(ResponseCode.LeaseNotAvailable, one.StatusCode));
         var token = results.Single(static one => one.StatusCode == ResponseCode.OK).AcquiredLease!.Token;
-        Assert.Equal(token, (await client.GetAsync($"orleans/{_service}/leases/{Uri.EscapeDataString(Category)}/1", Stop))!.Value.ToString());
+        Assert.Equal(token, (await client.GetAsync($"orleans/{_service}/leases/{Uri.EscapeDataString(Category)}/1", Cancellation))!.Value.ToString());
         await leases.Release(Category, [results.Single(static one => one.StatusCode == ResponseCode.OK).AcquiredLease!]);
-        Assert.Equal(0, (await client.RangeAsync(KeyRange.Prefix($"orleans/{_service}/"), cancellationToken: Stop)).Count);
+        Assert.Equal(0, (await client.RangeAsync(KeyRange.Prefix($"orleans/{_service}/"), cancellationToken: Cancellation)).Count);
     }
 
     [Fact]
@@ -100,7 +100,7 @@ public sealed class LeaseProviderTests(BothServers servers)
     }
 
     [Fact]
-    public async Task Whoever_could_not_renew_a_lease_gets_it_again_at_once()
+    public async Task A_holder_that_could_not_renew_its_lease_acquires_it_again_immediately()
     {
         await using var wire = TcpProxy.To(new Uri(servers.Of(Product.Granary).Address).Port);
         var options = new GranaryClientOptions { CallTimeout = TimeSpan.FromSeconds(2) };
@@ -119,7 +119,7 @@ public sealed class LeaseProviderTests(BothServers servers)
             "the store is reached again",
             async () => (again = (await leases.Acquire(Category, [new LeaseRequest("1", Long)]))[0]).StatusCode != ResponseCode.TransientFailure,
             Generous,
-            Stop);
+            Cancellation);
         Assert.Equal(ResponseCode.OK, again.StatusCode);
         Assert.Equal(ResponseCode.LeaseNotAvailable, (await leases.Acquire(Category, [new LeaseRequest("1", Long)]))[0].StatusCode);
     }

@@ -13,7 +13,7 @@ namespace Granary.Orleans.Tests;
 /// </summary>
 public sealed class MembershipTableTests(BothServers servers)
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd)]
@@ -43,7 +43,7 @@ public sealed class MembershipTableTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task A_row_is_changed_by_who_knows_it_and_the_version(Product product)
+    public async Task A_row_is_changed_only_with_its_ETag_and_the_table_version(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var table = await NewTable(client);
@@ -85,7 +85,7 @@ public sealed class MembershipTableTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Of_many_who_write_at_once_each_version_is_one_ones(Product product)
+    public async Task Each_version_has_one_writer_under_concurrent_writers(Product product)
     {
         const int Silos = 10;
         await using var client = new GranaryClient(servers.Of(product).Address);
@@ -94,7 +94,7 @@ public sealed class MembershipTableTests(BothServers servers)
         {
             while (!await table.InsertRow(Entry(number), (await table.ReadAll()).Version.Next()))
             {
-                Stop.ThrowIfCancellationRequested();
+                Cancellation.ThrowIfCancellationRequested();
             }
         }));
         var read = await table.ReadAll();
@@ -104,7 +104,7 @@ public sealed class MembershipTableTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Who_is_long_dead_is_cleaned_up_and_a_cluster_is_deleted_alone(Product product)
+    public async Task Long_dead_silos_are_cleaned_up_and_a_deletion_affects_only_its_cluster(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var clusterId = Guid.NewGuid().ToString("N");

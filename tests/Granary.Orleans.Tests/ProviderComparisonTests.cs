@@ -16,7 +16,7 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
 
     public static TheoryData<Kind> All => Kinds;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [MemberData(nameof(All))]
@@ -47,7 +47,7 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
 
     [Theory]
     [MemberData(nameof(All))]
-    public async Task Who_has_not_seen_a_state_neither_writes_nor_clears_it(Kind kind)
+    public async Task A_grain_with_an_outdated_state_neither_writes_nor_clears_it(Kind kind)
     {
         var storage = stores.Storage(kind);
         var first = new GrainState<Tally>(new Tally { Count = 1 });
@@ -66,7 +66,7 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
 
     [Theory]
     [MemberData(nameof(All))]
-    public async Task Of_many_who_write_at_once_each_state_is_followed_by_one_and_what_was_acknowledged_outlives_a_kill(Kind kind)
+    public async Task Each_state_has_one_successor_under_concurrent_writers_and_acknowledged_states_survive_a_kill(Kind kind)
     {
         const int Writers = 8;
         const int Writes = 15;
@@ -76,7 +76,7 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
         {
             for (var done = 0; done < Writes;)
             {
-                Stop.ThrowIfCancellationRequested();
+                Cancellation.ThrowIfCancellationRequested();
                 try
                 {
                     var state = await Read(storage);
@@ -89,16 +89,16 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
                 {
                     // Another writer won.
                 }
-                catch (Exception) when (!Stop.IsCancellationRequested)
+                catch (Exception) when (!Cancellation.IsCancellationRequested)
                 {
                     // The store is down, and may have applied the write before it stopped.
                     Interlocked.Increment(ref unknown);
-                    await Task.Delay(20, Stop);
+                    await Task.Delay(20, Cancellation);
                 }
             }
         })).ToList();
-        await Eventually.Holds("some are written", () => Task.FromResult(Volatile.Read(ref acknowledged) >= Writers), TimeSpan.FromSeconds(60), Stop);
-        await stores.Restart(kind, Stop);
+        await Eventually.Holds("some are written", () => Task.FromResult(Volatile.Read(ref acknowledged) >= Writers), TimeSpan.FromSeconds(60), Cancellation);
+        await stores.Restart(kind, Cancellation);
         await Task.WhenAll(writers);
         Assert.InRange((await Read(storage)).State!.Count, acknowledged, acknowledged + unknown);
         Assert.Equal(Writers * Writes, acknowledged);
@@ -106,50 +106,50 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
 
     [Theory]
     [MemberData(nameof(All))]
-    public async Task A_reminder_is_found_in_its_range_and_removed_by_who_has_seen_the_newest(Kind kind)
+    public async Task A_reminder_is_found_in_its_range_and_removed_only_with_its_latest_ETag(Kind kind)
     {
         var table = stores.Reminders(kind);
         var start = new DateTime(2026, 11, 30, 12, 0, 0, DateTimeKind.Utc);
-        Assert.Null(await table.ReadRow(_grain, "wake", Stop));
-        var first = await table.UpsertRow(new ReminderEntry { GrainId = _grain, ReminderName = "wake", StartAt = start, Period = TimeSpan.FromDays(40) }, Stop);
-        var second = await table.UpsertRow(new ReminderEntry { GrainId = _grain, ReminderName = "wake", StartAt = start, Period = TimeSpan.FromHours(1) }, Stop);
+        Assert.Null(await table.ReadRow(_grain, "wake", Cancellation));
+        var first = await table.UpsertRow(new ReminderEntry { GrainId = _grain, ReminderName = "wake", StartAt = start, Period = TimeSpan.FromDays(40) }, Cancellation);
+        var second = await table.UpsertRow(new ReminderEntry { GrainId = _grain, ReminderName = "wake", StartAt = start, Period = TimeSpan.FromHours(1) }, Cancellation);
         Assert.NotEqual(first, second);
-        var read = (await table.ReadRow(_grain, "wake", Stop))!;
+        var read = (await table.ReadRow(_grain, "wake", Cancellation))!;
         Assert.Equal((start, TimeSpan.FromHours(1), second), (read.StartAt, read.Period, read.ETag));
 
         var hash = _grain.GetUniformHashCode();
         foreach (var (begin, end, isIn) in new[] { (hash - 1, hash, true), (hash, hash + 1, false), (hash + 1, hash, true), (hash, hash - 1, false) })
         {
-            Assert.Equal(isIn, (await table.ReadRows(begin, end, Stop)).Reminders.Any(one => one.GrainId == _grain));
+            Assert.Equal(isIn, (await table.ReadRows(begin, end, Cancellation)).Reminders.Any(one => one.GrainId == _grain));
         }
 
-        Assert.False(await table.RemoveRow(_grain, "wake", first!, Stop));
-        Assert.True(await table.RemoveRow(_grain, "wake", second!, Stop));
-        Assert.False(await table.RemoveRow(_grain, "wake", second!, Stop));
-        Assert.Empty((await table.ReadRows(_grain, Stop)).Reminders);
+        Assert.False(await table.RemoveRow(_grain, "wake", first!, Cancellation));
+        Assert.True(await table.RemoveRow(_grain, "wake", second!, Cancellation));
+        Assert.False(await table.RemoveRow(_grain, "wake", second!, Cancellation));
+        Assert.Empty((await table.ReadRows(_grain, Cancellation)).Reminders);
     }
 
     [Theory]
     [MemberData(nameof(All))]
-    public async Task A_silo_is_entered_once_and_changed_by_who_knows_the_version(Kind kind)
+    public async Task A_silo_is_inserted_once_and_changed_only_with_the_table_version(Kind kind)
     {
         var table = await stores.NewMembership(kind);
         var entry = MembershipTableTests.Entry(1);
-        var empty = await table.ReadAllAsync(Stop);
+        var empty = await table.ReadAllAsync(Cancellation);
         Assert.Equal((0, 0), (empty.Members.Count, empty.Version.Version));
-        Assert.True(await table.InsertRowAsync(entry, empty.Version.Next(), Stop));
-        Assert.False(await table.InsertRowAsync(MembershipTableTests.Entry(2), empty.Version.Next(), Stop));
-        var one = await table.ReadAllAsync(Stop);
-        Assert.False(await table.InsertRowAsync(entry, one.Version.Next(), Stop));
+        Assert.True(await table.InsertRowAsync(entry, empty.Version.Next(), Cancellation));
+        Assert.False(await table.InsertRowAsync(MembershipTableTests.Entry(2), empty.Version.Next(), Cancellation));
+        var one = await table.ReadAllAsync(Cancellation);
+        Assert.False(await table.InsertRowAsync(entry, one.Version.Next(), Cancellation));
 
         entry.Status = SiloStatus.Active;
         entry.AddSuspector(MembershipTableTests.Entry(7).SiloAddress, new DateTime(2026, 11, 30, 8, 0, 0, DateTimeKind.Utc));
-        Assert.True(await table.UpdateRowAsync(entry, one.Members[0].Item2, one.Version.Next(), Stop));
-        Assert.False(await table.UpdateRowAsync(entry, one.Members[0].Item2, one.Version.Next(), Stop));
+        Assert.True(await table.UpdateRowAsync(entry, one.Members[0].Item2, one.Version.Next(), Cancellation));
+        Assert.False(await table.UpdateRowAsync(entry, one.Members[0].Item2, one.Version.Next(), Cancellation));
 
         entry.IAmAliveTime = entry.IAmAliveTime.AddMinutes(5);
-        await table.UpdateIAmAliveAsync(entry, Stop);
-        var read = await table.ReadRowAsync(entry.SiloAddress, Stop);
+        await table.UpdateIAmAliveAsync(entry, Cancellation);
+        var read = await table.ReadRowAsync(entry.SiloAddress, Cancellation);
         Assert.Equal(2, read.Version.Version);
         var (row, _) = Assert.Single(read.Members);
         Assert.Equal((SiloStatus.Active, entry.IAmAliveTime, entry.SiloName, entry.ProxyPort), (row.Status, row.IAmAliveTime, row.SiloName, row.ProxyPort));
@@ -158,18 +158,18 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
 
     [Theory]
     [MemberData(nameof(All))]
-    public async Task Of_many_silos_that_enter_at_once_each_has_a_version_of_its_own(Kind kind)
+    public async Task Silos_that_join_concurrently_each_get_their_own_version(Kind kind)
     {
         const int Silos = 10;
         var table = await stores.NewMembership(kind);
         await Task.WhenAll(Enumerable.Range(1, Silos).Select(async number =>
         {
-            while (!await table.InsertRowAsync(MembershipTableTests.Entry(number), (await table.ReadAllAsync(Stop)).Version.Next(), Stop))
+            while (!await table.InsertRowAsync(MembershipTableTests.Entry(number), (await table.ReadAllAsync(Cancellation)).Version.Next(), Cancellation))
             {
-                Stop.ThrowIfCancellationRequested();
+                Cancellation.ThrowIfCancellationRequested();
             }
         }));
-        var read = await table.ReadAllAsync(Stop);
+        var read = await table.ReadAllAsync(Cancellation);
         Assert.Equal((Silos, Silos), (read.Members.Count, read.Version.Version));
     }
 

@@ -31,11 +31,11 @@ public sealed class WireContractTests
     private static readonly SortedSet<string> Theirs = WireContract.Of(typeof(Etcdserverpb.RangeRequest).Assembly);
 
     [Fact]
-    public void What_only_we_have_is_listed_with_its_reason() =>
+    public void Each_definition_that_only_Granary_has_is_listed_with_its_reason() =>
         Same(OnlyOurs, Ours.Except(Theirs).Where(static line => !line.Contains(" granarypb.", StringComparison.Ordinal)));
 
     [Fact]
-    public void What_only_dotnet_etcd_has_is_listed_with_its_reason() =>
+    public void Each_definition_that_only_dotnet_etcd_has_is_listed_with_its_reason() =>
         Same(OnlyTheirs, Theirs.Except(Ours));
 
     [Fact]

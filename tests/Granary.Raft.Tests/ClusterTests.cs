@@ -10,10 +10,10 @@ namespace Granary.Raft.Tests;
 [Collection(nameof(SimulatedCluster))]
 public sealed class ClusterTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_sole_voter_leads_a_new_term_after_each_start()
+    public async Task A_sole_voter_starts_a_new_term_after_each_start()
     {
         await using var cluster = new SimulatedCluster(1);
         var terms = new List<TermNumber>();
@@ -34,9 +34,9 @@ public sealed class ClusterTests
     {
         await using var cluster = new SimulatedCluster(voters: 1, spares: 2);
         await cluster.StartAll();
-        await Change(cluster, term => term.AddVoter(2, Stop));
-        await Change(cluster, term => term.AddVoter(3, Stop));
-        await Change(cluster, term => term.RemoveVoter(1, Stop));
+        await Change(cluster, term => term.AddVoter(2, Cancellation));
+        await Change(cluster, term => term.AddVoter(3, Cancellation));
+        await Change(cluster, term => term.RemoveVoter(1, Cancellation));
         await cluster.Converge();
         await cluster.Crash(1);
         Assert.Equal([2UL, 3UL], (await cluster.Converge()).Log.Voters.Ids);
@@ -49,8 +49,8 @@ public sealed class ClusterTests
         await using var cluster = new SimulatedCluster(voters: 1, spares: 1);
         await cluster.Start(1);
         var term = (await cluster.Write()).Leader.Term!;
-        Assert.Equal(EtcdError.NotEnoughStartedMembers, (await Assert.ThrowsAsync<EtcdException>(() => term.RemoveVoter(1, Stop))).Error);
-        Assert.Equal(EtcdError.LearnerNotReady, (await Assert.ThrowsAsync<EtcdException>(() => term.AddVoter(2, Stop))).Error);
+        Assert.Equal(EtcdError.NotEnoughStartedMembers, (await Assert.ThrowsAsync<EtcdException>(() => term.RemoveVoter(1, Cancellation))).Error);
+        Assert.Equal(EtcdError.LearnerNotReady, (await Assert.ThrowsAsync<EtcdException>(() => term.AddVoter(2, Cancellation))).Error);
         Assert.Equal([1UL], (await cluster.Converge()).Log.Voters.Ids);
     }
 
@@ -141,7 +141,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public async Task A_voter_that_has_not_heard_of_a_new_voter_votes_for_it()
+    public async Task A_voter_that_does_not_know_a_new_voter_votes_for_it()
     {
         await using var cluster = new SimulatedCluster(voters: 3, spares: 1);
         await cluster.Start(1);
@@ -179,7 +179,7 @@ public sealed class ClusterTests
         await Prepare(cluster, 2, async log =>
         {
             await log.Accept(2, [removal, new RaftEntry(1, EntryKind.Data, default)]);
-            await log.Commit(2, Stop);
+            await log.Commit(2, Cancellation);
             await log.TrimDurably(cluster[2].CheckpointIndex = 2);
         });
         await cluster.StartAll();
@@ -195,7 +195,7 @@ public sealed class ClusterTests
         {
             await log.Bootstrap(new VoterSet([1]), term: 1);
             await log.Accept(2, [addition]);
-            await log.Commit(2, Stop);
+            await log.Commit(2, Cancellation);
         }
 
         using (var log = new RaftLog(cluster[2].Disk.Open))
@@ -215,7 +215,7 @@ public sealed class ClusterTests
         await using var cluster = new SimulatedCluster(2);
         await cluster.StartAll();
         MemberProcess? remaining = null;
-        await Change(cluster, _ => (remaining = cluster.Leader)?.Term?.RemoveVoter(3 - remaining.Id, Stop) ?? throw new EtcdException(EtcdError.LeaderChanged));
+        await Change(cluster, _ => (remaining = cluster.Leader)?.Term?.RemoveVoter(3 - remaining.Id, Cancellation) ?? throw new EtcdException(EtcdError.LeaderChanged));
         await Task.WhenAll(cluster.Crash(1), cluster.Crash(2));
         await cluster.Start(remaining!.Id);
         Assert.Equal([remaining.Id], (await cluster.Write()).Leader.Log.Voters.Ids);
@@ -227,8 +227,8 @@ public sealed class ClusterTests
         await using var cluster = new SimulatedCluster(1);
         await cluster.StartAll();
         var term = (await cluster.Write()).Leader.Term!;
-        Assert.Equal(EtcdError.RequestTooLarge, (await Assert.ThrowsAsync<EtcdException>(() => term.Propose(new byte[1 << 16], Stop))).Error);
-        Assert.Equal(await term.Propose("a"u8.ToArray(), Stop) + 1, await term.Propose("b"u8.ToArray(), Stop));
+        Assert.Equal(EtcdError.RequestTooLarge, (await Assert.ThrowsAsync<EtcdException>(() => term.Propose(new byte[1 << 16], Cancellation))).Error);
+        Assert.Equal(await term.Propose("a"u8.ToArray(), Cancellation) + 1, await term.Propose("b"u8.ToArray(), Cancellation));
     }
 
     // Changes the log of a founder that is down.

@@ -37,12 +37,12 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
         _node = new LibraryCluster(LibraryState.Create(_log, options), _log, options, this, promise, NullLogger.Instance);
     }
 
-    private CancellationToken Stop => _deadline.Token;
+    private CancellationToken Cancellation => _deadline.Token;
 
     public async ValueTask InitializeAsync()
     {
         await _log.Bootstrap(new VoterSet([1, 2]), term: 1);
-        await _node.Start(isNew: false, Stop);
+        await _node.Start(isNew: false, Cancellation);
     }
 
     public async ValueTask DisposeAsync()
@@ -104,7 +104,7 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
     public async Task An_unsatisfiable_vote_request_only_raises_the_term()
     {
         ((LibraryState)_node.AuditTrail).Candidate = 2;
-        await _node.LearnFromPreVote(term: 7, committed: (1, 1), Stop);
+        await _node.LearnFromPreVote(term: 7, committed: (1, 1), Cancellation);
         Assert.Equal((7, 0UL), (_log.Term, _log.VotedFor));
     }
 
@@ -132,7 +132,7 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
         var read = typeof(IPersistentState).Assembly.GetTypes()
             .SelectMany(static type => type.GetMethods(BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic))
             .Single(static method => method.Name == "GetTermAsync");
-        Assert.Equal(0, await (ValueTask<long>)read.Invoke(null, [_node.AuditTrail, _log.LastIndex.Value + 1, Stop])!);
+        Assert.Equal(0, await (ValueTask<long>)read.Invoke(null, [_node.AuditTrail, _log.LastIndex.Value + 1, Cancellation])!);
     }
 
     [Fact]
@@ -142,7 +142,7 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
         var first = await NextAppend();
         Assert.False(_node.TryGetLeadership(out _, out _));
         first.Accepted.SetResult();
-        await _log.WaitForCommit(2, Stop);
+        await _log.WaitForCommit(2, Cancellation);
         Assert.True(_node.TryGetLeadership(out var term, out _));
         Assert.Equal(2, term);
     }
@@ -151,9 +151,9 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
     public async Task A_forced_round_waits_for_requests_that_are_sent_after_it()
     {
         await Elect();
-        var earlierRound = _node.ForceReplicationAsync(Stop).AsTask();
+        var earlierRound = _node.ForceReplicationAsync(Cancellation).AsTask();
         var earlier = await NextAppend();
-        var round = _node.ForceReplicationAsync(Stop).AsTask();
+        var round = _node.ForceReplicationAsync(Cancellation).AsTask();
         earlier.Accepted.SetResult();
         await earlierRound;
 
@@ -167,7 +167,7 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
     public async Task A_deposed_leader_cancels_its_requests_before_it_accepts_entries()
     {
         await Elect();
-        var proposal = _node.Propose(new RaftEntry(2, EntryKind.Data, default), Stop);
+        var proposal = _node.Propose(new RaftEntry(2, EntryKind.Data, default), Cancellation);
         TermNumber? termWhenCanceled = null;
         using var registration = (await NextAppend()).Canceled.Register(() => termWhenCanceled = _log.TermAt(3));
 
@@ -183,8 +183,8 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
         Assert.True(_node.TryGetLeadership(out var term, out var termEnded));
         await _node.Resign();
         Assert.True(termEnded.IsCancellationRequested);
-        Assert.True(LibraryCluster.IsEndOfTerm(await Assert.ThrowsAnyAsync<Exception>(() => _node.ForceReplicationAsync(Stop).AsTask())));
-        var rejection = await Assert.ThrowsAsync<EtcdException>(() => _node.Propose(new RaftEntry(term, EntryKind.Data, default), Stop));
+        Assert.True(LibraryCluster.IsEndOfTerm(await Assert.ThrowsAnyAsync<Exception>(() => _node.ForceReplicationAsync(Cancellation).AsTask())));
+        var rejection = await Assert.ThrowsAsync<EtcdException>(() => _node.Propose(new RaftEntry(term, EntryKind.Data, default), Cancellation));
         Assert.Equal(EtcdError.LeaderChanged, rejection.Error);
     }
 
@@ -200,19 +200,19 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
         return new RaftResponse(request.Term, IsAccepted: true);
     }
 
-    private ValueTask<HeldAppend> NextAppend() => _appends.Reader.ReadAsync(Stop);
+    private ValueTask<HeldAppend> NextAppend() => _appends.Reader.ReadAsync(Cancellation);
 
     private async Task Elect()
     {
         await _node.CampaignNow();
         (await NextAppend()).Accepted.SetResult();
-        await _log.WaitForCommit(2, Stop);
+        await _log.WaitForCommit(2, Cancellation);
     }
 
     private async Task<bool> VoteWithoutWorkarounds(ulong candidate)
     {
         var vote = typeof(RaftCluster<Peer>).GetMethod("VoteAsync", BindingFlags.Instance | BindingFlags.NonPublic)!;
-        return (await (ValueTask<Result<bool>>)vote.Invoke(_node, [Peer.IdOf(candidate), 3L, 1L, 1L, 0, Stop])!).Value;
+        return (await (ValueTask<Result<bool>>)vote.Invoke(_node, [Peer.IdOf(candidate), 3L, 1L, 1L, 0, Cancellation])!).Value;
     }
 
     private sealed record HeldAppend(TaskCompletionSource Accepted, CancellationToken Canceled);

@@ -32,7 +32,7 @@ public sealed class PipelineTests
         for (var attempt = 0; attempt < 20 && !overlapped.Task.IsCompleted; attempt++)
         {
             await cluster.Converge();
-            await Task.WhenAll(cluster.TryWrite(cluster.Leader, Stop), cluster.TryWrite(cluster.Leader, Stop));
+            await Task.WhenAll(cluster.TryWrite(cluster.Leader, Cancellation), cluster.TryWrite(cluster.Leader, Cancellation));
         }
 
         Assert.True(overlapped.Task.IsCompleted);
@@ -48,7 +48,7 @@ public sealed class PipelineTests
         var term = leader.Term!;
         leader.Log.Dispose();
 
-        var failure = await Assert.ThrowsAsync<EtcdException>(() => term.ProposePipelined([EntryPayload.OfGroup(9, 9, [])], Stop));
+        var failure = await Assert.ThrowsAsync<EtcdException>(() => term.ProposePipelined([EntryPayload.OfGroup(9, 9, [])], Cancellation));
         Assert.Equal(EtcdError.LeaderChanged, failure.Error);
     }
 
@@ -92,5 +92,5 @@ public sealed class PipelineTests
         Assert.InRange(requests, 2, 120);
     }
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 }

@@ -10,7 +10,7 @@ public sealed class RaftLogTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-raft-").FullName;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private string[] Segments => [.. Directory.GetFiles(_directory, "*.segment").Order()];
 
@@ -36,7 +36,7 @@ public sealed class RaftLogTests : IDisposable
                         await log.Accept(new RaftIndex(uncommitted), [entries[^1]]);
                         break;
                     case 1 or 2:
-                        await log.Commit(new RaftIndex(uncommitted - 1), Stop);
+                        await log.Commit(new RaftIndex(uncommitted - 1), Cancellation);
                         await log.TrimDurably(new RaftIndex(uncommitted - 1));
                         entries.RemoveRange(0, (int)(uncommitted - first));
                         first = uncommitted;
@@ -105,7 +105,7 @@ public sealed class RaftLogTests : IDisposable
         using var log = Open();
         await log.Bootstrap(new VoterSet([1]), term: 1);
         await log.Accept(2, [.. Enumerable.Repeat(new RaftEntry(1, EntryKind.Data, default), 29)]);
-        await log.Commit(20, Stop);
+        await log.Commit(20, Cancellation);
         await log.TrimDurably(20);
         await log.Install(new SnapshotMetadata(10, 1, log.Voters));
         Assert.Equal((20, 30), (log.Base.Index, log.LastIndex));

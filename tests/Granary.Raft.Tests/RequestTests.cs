@@ -16,7 +16,7 @@ public sealed class RequestTests
     // No timer of the library fires within a test.
     private static readonly ClusterTimes Slow = new() { ElectionTimeout = TimeSpan.FromMinutes(10) };
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Members_whose_pre_votes_have_thrown_still_elect_a_leader()
@@ -38,12 +38,12 @@ public sealed class RequestTests
         var link = new PeerLink(transport, self: 1, member: 2, Slow, new MemberProgress());
         var heartbeat = new RaftRequest.Append(From: 1, Term: 2, PreviousIndex: 1, PreviousTerm: 1, [], CommitIndex: 1);
 
-        await Assert.ThrowsAsync<IOException>(() => link.Send(heartbeat, Stop));
-        await Assert.ThrowsAsync<TimeoutException>(() => link.Send(heartbeat, Stop));
+        await Assert.ThrowsAsync<IOException>(() => link.Send(heartbeat, Cancellation));
+        await Assert.ThrowsAsync<TimeoutException>(() => link.Send(heartbeat, Cancellation));
         Assert.Equal([typeof(RaftRequest.Append), typeof(RaftRequest.Ping)], transport.Sent.Select(static request => request.GetType()));
 
         responding.SetResult();
-        await TestSupport.Eventually.Holds("a request succeeds", async () => await Record.ExceptionAsync(() => link.Send(heartbeat, Stop)) is null, TimeSpan.FromSeconds(60), Stop);
+        await TestSupport.Eventually.Holds("a request succeeds", async () => await Record.ExceptionAsync(() => link.Send(heartbeat, Cancellation)) is null, TimeSpan.FromSeconds(60), Cancellation);
     }
 
     [Fact]
@@ -74,7 +74,7 @@ public sealed class RequestTests
         using var log = new RaftLog(cluster[1].Disk.Open);
         await log.Bootstrap(new VoterSet([1, 2, 3]), term: 1);
         var transport = new Recorder(static _ => throw new IOException("refused"));
-        await using var node = await RaftNode.Start(log, new RaftOptions(1, Slow), transport, snapshots: null!, NullLogger.Instance, Stop);
+        await using var node = await RaftNode.Start(log, new RaftOptions(1, Slow), transport, snapshots: null!, NullLogger.Instance, Cancellation);
         var entry = new RaftEntry(2, EntryKind.Data, default);
         await node.Handle(new RaftRequest.Append(From: 2, Term: 2, PreviousIndex: 1, PreviousTerm: 1, [entry, entry], CommitIndex: 1));
 
@@ -100,7 +100,7 @@ public sealed class RequestTests
 
         // The library receives its voters when the node starts.
         await AssertDoesNotCampaign();
-        await node.Start(isNew: false, Stop);
+        await node.Start(isNew: false, Cancellation);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => voter.PreVoteAsync(1, 1, 1, new CancellationToken(canceled: true)));
         promise.Renew();
         await AssertDoesNotCampaign();
@@ -113,7 +113,7 @@ public sealed class RequestTests
         try
         {
             await disks.Until("the append waits for the disk", () => log.LastIndex == 3);
-            await log.Commit(2, Stop);
+            await log.Commit(2, Cancellation);
             Assert.Equal((3, 2), (log.Voters.Ids.Count, node.Members.Count));
             await AssertDoesNotCampaign();
         }
@@ -123,14 +123,14 @@ public sealed class RequestTests
         }
 
         await appending;
-        await disks.Until("it campaigns", async () => (await voter.PreVoteAsync(2, 3, 2, Stop)).Value == PreVoteResult.Accepted);
-        Assert.True((await voter.VoteAsync(3, 3, 2, Stop)).Value);
+        await disks.Until("it campaigns", async () => (await voter.PreVoteAsync(2, 3, 2, Cancellation)).Value == PreVoteResult.Accepted);
+        Assert.True((await voter.VoteAsync(3, 3, 2, Cancellation)).Value);
         await node.Stop();
 
         async Task AssertDoesNotCampaign()
         {
-            Assert.Equal(PreVoteResult.RejectedByFollower, (await voter.PreVoteAsync(log.Term.Value, log.LastIndex.Value, log.Term.Value, Stop)).Value);
-            Assert.False((await voter.VoteAsync((log.Term + 1).Value, log.LastIndex.Value, log.Term.Value, Stop)).Value);
+            Assert.Equal(PreVoteResult.RejectedByFollower, (await voter.PreVoteAsync(log.Term.Value, log.LastIndex.Value, log.Term.Value, Cancellation)).Value);
+            Assert.False((await voter.VoteAsync((log.Term + 1).Value, log.LastIndex.Value, log.Term.Value, Cancellation)).Value);
             Assert.Empty(transport.Sent);
         }
     }

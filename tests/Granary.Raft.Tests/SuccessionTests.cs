@@ -8,7 +8,7 @@ namespace Granary.Raft.Tests;
 [Collection(nameof(SimulatedCluster))]
 public sealed class SuccessionTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(nameof(RaftRequest.PreVote), 6)]
@@ -31,7 +31,7 @@ public sealed class SuccessionTests
         // A heartbeat that is still in flight would renew a follower's promise. After a resignation, the follower rejects it.
         var resigned = new RaftRequest.Resigned(leader.Id, term, Successor: 0);
         await Task.WhenAll(cluster.Running.Select(follower => follower.Node.Handle(resigned)));
-        await Task.WhenAll(cluster.Running.Select(follower => follower.Node.Replace(leader.Id, term, Stop)));
+        await Task.WhenAll(cluster.Running.Select(follower => follower.Node.Replace(leader.Id, term, Cancellation)));
 
         Assert.Contains(cluster.Running, follower => follower.Log.TermAt(follower.Log.LastIndex) > term);
         await cluster.Converge();
@@ -51,7 +51,7 @@ public sealed class SuccessionTests
         cluster.Network.BeforeDelivery = (_, request) => request is RaftRequest.PreVote { From: 3 } ? released.Task : Task.CompletedTask;
 
         await leader.Term!.Resign(3);
-        await rival.Node.CampaignInTurn(leader: 0, term, Stop);
+        await rival.Node.CampaignInTurn(leader: 0, term, Cancellation);
         released.SetResult();
 
         Assert.Equal(3UL, (await cluster.Write()).Leader.Id);

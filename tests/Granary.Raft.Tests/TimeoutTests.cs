@@ -18,7 +18,7 @@ public sealed class TimeoutTests : IDisposable
     private readonly DirectoryInfo _home = Directory.CreateTempSubdirectory("granary-raft-");
     private readonly FakeTimeProvider _clock = new();
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     // One of two founders. It has no address of the other, so there is never a leader.
     private RaftEngineOptions Options => new()
@@ -39,13 +39,13 @@ public sealed class TimeoutTests : IDisposable
     {
         using var store = new MemoryStore();
         using var port = new PeerPort([]);
-        using var engine = await RaftEngine.Start(Options with { Clock = _clock }, port, store, NullLoggerFactory.Instance, Stop);
+        using var engine = await RaftEngine.Start(Options with { Clock = _clock }, port, store, NullLoggerFactory.Instance, Cancellation);
         var listing = engine.Members.List();
         _clock.Advance(Options.Times.RequestTimeout);
         Assert.False(listing.IsCompleted);
 
         _clock.Advance(TimeSpan.FromTicks(1));
-        await Assert.ThrowsAsync<EngineUnavailableException>(() => listing.WaitAsync(Generous, Stop));
+        await Assert.ThrowsAsync<EngineUnavailableException>(() => listing.WaitAsync(Generous, Cancellation));
     }
 
     [Fact]

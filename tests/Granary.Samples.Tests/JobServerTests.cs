@@ -15,7 +15,7 @@ public sealed class JobServerTests : SampleTest
         try
         {
             await using var client = new GranaryClient(address);
-            await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Stop);
+            await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Cancellation);
 
             // Another writer is active when the server is killed.
             var killed = 0;
@@ -35,7 +35,7 @@ public sealed class JobServerTests : SampleTest
                 await Takes(client, $"{i}");
                 if (i % 20 == 10)
                 {
-                    await sample.Kill(Stop);
+                    await sample.Kill(Cancellation);
                     await sample.DisposeAsync();
                     sample = Sample.Run("JobServer", address, arguments);
                     Interlocked.Increment(ref killed);
@@ -47,12 +47,12 @@ public sealed class JobServerTests : SampleTest
             RangeResult? done = null;
             await Eventually.Holds(
                 "all are done",
-                async () => (done = await client.RangeAsync(KeyRange.Prefix("done/"), cancellationToken: Stop)).KeyValues.Count == all,
+                async () => (done = await client.RangeAsync(KeyRange.Prefix("done/"), cancellationToken: Cancellation)).KeyValues.Count == all,
                 Extended,
-                Stop);
+                Cancellation);
             Assert.All(done!.KeyValues, pair => Assert.Equal((1, $"HELLO {pair.Key.ToString()[5..].ToUpperInvariant()}"), (pair.Version, pair.Value.ToString())));
-            Assert.Empty((await client.RangeAsync(KeyRange.Prefix("jobs/"), cancellationToken: Stop)).KeyValues);
-            await sample.Stop(Stop);
+            Assert.Empty((await client.RangeAsync(KeyRange.Prefix("jobs/"), cancellationToken: Cancellation)).KeyValues);
+            await sample.Stop(Cancellation);
         }
         finally
         {
@@ -66,7 +66,7 @@ public sealed class JobServerTests : SampleTest
     [InlineData(ClusterEngine.Raft)]
     public async Task In_a_cluster_another_member_does_the_jobs_of_one_that_was_killed(ClusterEngine engine)
     {
-        await using var database = engine == ClusterEngine.Postgres ? await PostgresServer.Start(Stop) : null;
+        await using var database = engine == ClusterEngine.Postgres ? await PostgresServer.Start(Cancellation) : null;
         var directory = Directory.CreateTempSubdirectory("granary-jobs-").FullName;
         var addresses = Enumerable.Range(0, 3).Select(_ => $"http://127.0.0.1:{LoopbackPorts.Take()}").ToList();
         var peers = addresses.ToDictionary(static address => address, static _ => $"http://127.0.0.1:{LoopbackPorts.Take()}");
@@ -86,7 +86,7 @@ public sealed class JobServerTests : SampleTest
             var options = new GranaryClientOptions();
             addresses.ForEach(options.Endpoints.Add);
             await using var client = new GranaryClient(options);
-            await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Stop);
+            await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Cancellation);
             for (var i = 0; i < 30; i++)
             {
                 await Takes(client, $"{i}");
@@ -94,11 +94,11 @@ public sealed class JobServerTests : SampleTest
                 if (i == 10 || (i == 20 && engine == ClusterEngine.Postgres))
                 {
                     // Any member will do: it may be the leader, run the grain that delivers changes, or neither. Raft needs two survivors.
-                    await samples[i / 10].Kill(Stop);
+                    await samples[i / 10].Kill(Cancellation);
                 }
             }
 
-            await samples[0].Stop(Stop);
+            await samples[0].Stop(Cancellation);
         }
         finally
         {
@@ -118,23 +118,23 @@ public sealed class JobServerTests : SampleTest
         await using var server = Sample.Run(
             "JobServer", address, "--engine=memory", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", $"--listen-orleans-url=http://{gateway}");
         await using var client = new GranaryClient(address);
-        await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Stop);
+        await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Cancellation);
 
         await using var sample = Sample.Run("OrleansClient", address, "--gateway", gateway, "--text", "good morning");
         await Eventually.Holds(
-            "the client has printed the result", () => Task.FromResult(sample.Lines.Contains("Result: GOOD MORNING")), Extended, Stop);
-        await server.Stop(Stop);
+            "the client has printed the result", () => Task.FromResult(sample.Lines.Contains("Result: GOOD MORNING")), Extended, Cancellation);
+        await server.Stop(Cancellation);
     }
 
     // Whether the subscription has stored its start.
     private static Task<bool> IsSubscribed(GranaryClient client) => IsAnswered(async () =>
     {
-        var noted = await client.RangeAsync(KeyRange.Prefix("orleans/"), new RangeOptions { KeysOnly = true }, Stop);
+        var noted = await client.RangeAsync(KeyRange.Prefix("orleans/"), new RangeOptions { KeysOnly = true }, Cancellation);
         return noted.KeyValues.Any(static pair => pair.Key.ToString().Contains("/streams/implicit/", StringComparison.Ordinal));
     });
 
     private static Task Does(GranaryClient client, string job) => Eventually.Holds(
-        $"job {job} is done", () => IsAnswered(async () => await client.GetAsync("done/" + job, Stop) is not null), Extended, Stop);
+        $"job {job} is done", () => IsAnswered(async () => await client.GetAsync("done/" + job, Cancellation) is not null), Extended, Cancellation);
 
     // A job whose response was lost may already be stored, or even processed.
     private static Task Takes(GranaryClient client, string job) => Eventually.Holds(
@@ -144,11 +144,11 @@ public sealed class JobServerTests : SampleTest
             await client.Txn()
                 .If(When.IsMissing("jobs/" + job), When.IsMissing("done/" + job))
                 .Then(Op.Put("jobs/" + job, "hello " + job))
-                .CommitAsync(Stop);
+                .CommitAsync(Cancellation);
             return true;
         }),
         Extended,
-        Stop);
+        Cancellation);
 
     // A killed server does not respond, so the call is retried.
     private static async Task<bool> IsAnswered(Func<Task<bool>> ask)

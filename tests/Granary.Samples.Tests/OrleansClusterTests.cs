@@ -8,13 +8,13 @@ public sealed class OrleansClusterTests : SampleTest
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task Counters_go_on_at_another_silo_when_theirs_is_killed(Product product)
+    public async Task Counters_continue_at_another_silo_when_theirs_is_killed(Product product)
     {
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         await using var first = Start(server);
-        await first.Get("started", Stop);
+        await first.Get("started", Cancellation);
         await using var second = Start(server);
-        await second.Get("started", Stop);
+        await second.Get("started", Cancellation);
 
         // Finds a name whose counter the first silo hosts. That silo has hosted "started" since before the second one joined.
         var (name, before) = ("", new Reading(0, ""));
@@ -25,14 +25,14 @@ public sealed class OrleansClusterTests : SampleTest
             before = await Post(second, name);
         }
 
-        using (var begun = await second.Http.PostAsync(new Uri($"{name}/every/1", UriKind.Relative), null, Stop))
+        using (var begun = await second.Http.PostAsync(new Uri($"{name}/every/1", UriKind.Relative), null, Cancellation))
         {
             begun.EnsureSuccessStatusCode();
         }
 
-        await Eventually.Holds("it counts by itself", async () => (await Read(second, name)).Count > before.Count, Extended, Stop);
+        await Eventually.Holds("it counts by itself", async () => (await Read(second, name)).Count > before.Count, Extended, Cancellation);
         var last = await Read(second, name);
-        await first.Kill(Stop);
+        await first.Kill(Cancellation);
 
         // Calls to the grain fail until its silo is declared dead.
         var after = last;
@@ -51,43 +51,43 @@ public sealed class OrleansClusterTests : SampleTest
                 }
             },
             Extended,
-            Stop);
+            Cancellation);
         Assert.True((await Post(second, name)).Count > after.Count);
-        await second.Stop(Stop);
+        await second.Stop(Cancellation);
     }
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task What_two_writers_put_is_counted_once_though_each_silo_is_killed(Product product)
+    public async Task The_puts_of_two_writers_are_counted_once_although_each_silo_is_killed(Product product)
     {
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         await using var client = new GranaryClient(server.Address);
         await using var first = Start(server);
-        await first.Get("numbers", Stop);
+        await first.Get("numbers", Cancellation);
         await using var second = Start(server);
-        await second.Get("numbers", Stop);
+        await second.Get("numbers", Cancellation);
         await Eventually.Holds(
             "keys are followed",
-            async () => (await client.RangeAsync(KeyRange.Prefix("orleans/samples/subscriptions/"), cancellationToken: Stop)).Count == 1,
+            async () => (await client.RangeAsync(KeyRange.Prefix("orleans/samples/subscriptions/"), cancellationToken: Cancellation)).Count == 1,
             Extended,
-            Stop);
+            Cancellation);
         using var writing = new CancellationTokenSource();
         Task<int>[] writers = [Write("a"), Write("b")];
 
         // Killing both also kills the silo that hosted the counter, and the one that delivered its changes.
         await CountsOn(second);
-        await first.Kill(Stop);
+        await first.Kill(Cancellation);
         await CountsOn(second);
         await using var third = Start(server);
         await CountsOn(third);
-        await second.Kill(Stop);
+        await second.Kill(Cancellation);
         await CountsOn(third);
         await writing.CancelAsync();
         var sum = (await Task.WhenAll(writers)).Sum();
-        await Eventually.Holds("all is counted", async () => (await Read(third, "numbers")).Count >= sum, Extended, Stop);
+        await Eventually.Holds("all is counted", async () => (await Read(third, "numbers")).Count >= sum, Extended, Cancellation);
         Assert.Equal(sum, (await Read(third, "numbers")).Count);
-        await third.Stop(Stop);
+        await third.Stop(Cancellation);
 
         async Task<int> Write(string writer)
         {
@@ -96,9 +96,9 @@ public sealed class OrleansClusterTests : SampleTest
             var written = 0;
             for (var number = 1; !writing.IsCancellationRequested; number++)
             {
-                await client.PutAsync($"add/numbers/{writer}", $"{number}", cancellationToken: Stop);
+                await client.PutAsync($"add/numbers/{writer}", $"{number}", cancellationToken: Cancellation);
                 written += number;
-                await pace.WaitForNextTickAsync(Stop);
+                await pace.WaitForNextTickAsync(Cancellation);
             }
 
             return written;
@@ -124,7 +124,7 @@ public sealed class OrleansClusterTests : SampleTest
                     }
                 },
                 Extended,
-                Stop);
+                Cancellation);
         }
     }
 
@@ -132,13 +132,13 @@ public sealed class OrleansClusterTests : SampleTest
         "OrleansCluster", server, "--silo-port", $"{LoopbackPorts.Take()}", "--gateway-port", $"{LoopbackPorts.Take()}");
 
     private static async Task<Reading> Read(Sample sample, string counter) =>
-        (await sample.Http.GetFromJsonAsync<Reading>(new Uri(counter, UriKind.Relative), Stop))!;
+        (await sample.Http.GetFromJsonAsync<Reading>(new Uri(counter, UriKind.Relative), Cancellation))!;
 
     private static async Task<Reading> Post(Sample sample, string counter)
     {
-        using var answer = await sample.Http.PostAsync(new Uri(counter, UriKind.Relative), null, Stop);
+        using var answer = await sample.Http.PostAsync(new Uri(counter, UriKind.Relative), null, Cancellation);
         answer.EnsureSuccessStatusCode();
-        return (await answer.Content.ReadFromJsonAsync<Reading>(Stop))!;
+        return (await answer.Content.ReadFromJsonAsync<Reading>(Cancellation))!;
     }
 
     private sealed record Reading(int Count, string Silo);

@@ -6,7 +6,7 @@ namespace Granary.Server.Tests;
 /// <summary>A server with the users root and ann, whose passwords are their names.</summary>
 internal static class Tenants
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Enables authentication, gives ann access to one prefix, and returns root's client.</summary>
     public static async Task<GranaryClient> Enable(InProcessServer server, string prefix)
@@ -15,13 +15,13 @@ internal static class Tenants
         var admin = client.Administration;
         foreach (var name in (string[])["root", "ann"])
         {
-            await admin.AddUserAsync(name, name, Stop);
-            await admin.AddRoleAsync(name, Stop);
-            await admin.GrantRoleAsync(name, name, Stop);
+            await admin.AddUserAsync(name, name, Cancellation);
+            await admin.AddRoleAsync(name, Cancellation);
+            await admin.GrantRoleAsync(name, name, Cancellation);
         }
 
-        await admin.GrantPermissionAsync("ann", new Permission(KeyRange.Prefix(prefix), PermissionKind.ReadWrite), Stop);
-        await admin.EnableAuthenticationAsync(Stop);
+        await admin.GrantPermissionAsync("ann", new Permission(KeyRange.Prefix(prefix), PermissionKind.ReadWrite), Cancellation);
+        await admin.EnableAuthenticationAsync(Cancellation);
         return LogIn(server, "root");
     }
 
@@ -29,7 +29,7 @@ internal static class Tenants
 
     public static async Task<Metadata> Headers(InProcessServer server, string name)
     {
-        var login = await new Protos.Auth.AuthClient(server.Channel).AuthenticateAsync(new Protos.AuthenticateRequest { Name = name, Password = name }, cancellationToken: Stop);
+        var login = await new Protos.Auth.AuthClient(server.Channel).AuthenticateAsync(new Protos.AuthenticateRequest { Name = name, Password = name }, cancellationToken: Cancellation);
         return new Metadata { { "token", login.Token } };
     }
 }

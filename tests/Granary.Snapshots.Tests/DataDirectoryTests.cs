@@ -11,16 +11,16 @@ public sealed partial class DataDirectoryTests : SnapshotTest
     [InlineData(false)]
     public async Task The_data_directory_of_an_etcd_is_refused_with_the_ways_in_that_then_work(bool hasStopped)
     {
-        await using var etcd = await Server.Start(Product.Etcd, Stop);
+        await using var etcd = await Server.Start(Product.Etcd, Cancellation);
         await Put(etcd, "moved", "in");
         if (hasStopped)
         {
-            await etcd.Stop(Stop);
+            await etcd.Stop(Cancellation);
         }
 
         // A running etcd may write at any time.
         var before = hasStopped ? Contents(etcd.DataDirectory) : [];
-        var refused = await Tool.Granary(Stop, "serve", "--data-dir", etcd.DataDirectory);
+        var refused = await Tool.Granary(Cancellation, "serve", "--data-dir", etcd.DataDirectory);
         Assert.Equal(1, refused.ExitCode);
         var line = Assert.Single(refused.All.Trim().Split('\n'));
         Assert.Equal("member", Path.GetFileName(Assert.Single(Directory.EnumerateFileSystemEntries(etcd.DataDirectory))));
@@ -31,13 +31,13 @@ public sealed partial class DataDirectoryTests : SnapshotTest
             .Replace("HOST:PORT", etcd.Endpoint, StringComparison.Ordinal)
             .Split(' ')).ToList();
         Assert.Equal(["snapshot", "import", "serve"], commands.Select(command => command[0]));
-        MustSucceed(await Tool.Granary(Stop, commands[hasStopped ? 0 : 1]));
+        MustSucceed(await Tool.Granary(Cancellation, commands[hasStopped ? 0 : 1]));
         if (hasStopped)
         {
             Assert.Equal(before, Contents(etcd.DataDirectory));
         }
 
-        await granary.StartAgain(Stop);
+        await granary.StartAgain(Cancellation);
         Assert.Equal("in", Assert.Single((await All(granary)).Kvs).Value.ToStringUtf8());
     }
 
@@ -52,53 +52,53 @@ public sealed partial class DataDirectoryTests : SnapshotTest
     {
         Fill(PathOf("data"), files);
         var before = Contents(PathOf("data"));
-        var refused = await Tool.Granary(Stop, "serve", "--data-dir", PathOf("data"));
+        var refused = await Tool.Granary(Cancellation, "serve", "--data-dir", PathOf("data"));
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains(reason, Assert.Single(refused.All.Trim().Split('\n')), StringComparison.Ordinal);
         Assert.Equal(before, Contents(PathOf("data")));
     }
 
     [Fact]
-    public async Task A_server_does_not_start_again_beside_an_etcd_that_has_begun_in_its_directory()
+    public async Task A_server_does_not_restart_if_an_etcd_has_started_in_its_directory()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
-        await server.Stop(Stop);
-        await using var etcd = await Server.Start(Product.Etcd, Stop);
-        await etcd.Stop(Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
+        await server.Stop(Cancellation);
+        await using var etcd = await Server.Start(Product.Etcd, Cancellation);
+        await etcd.Stop(Cancellation);
         Directory.Move(Path.Combine(etcd.DataDirectory, "member"), Path.Combine(server.DataDirectory, "member"));
-        var (exitCode, said) = await server.StartExpectingRefusal(Stop);
+        var (exitCode, said) = await server.StartExpectingRefusal(Cancellation);
         Assert.Equal(1, exitCode);
         Assert.Contains("holds the data of an etcd", said, StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task What_a_disk_has_or_a_crash_leaves_is_no_strangers()
+    public async Task Files_of_the_file_system_or_from_a_crash_do_not_count_as_foreign()
     {
         await using var server = Server.NotStarted(Product.Granary);
         Fill(server.DataDirectory, "lost+found/ .writable .nfs00000000012c0001 spool-0123456789abcdef0123456789abcdef.tmp core.4711 lock");
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         await Put(server, "k", "v");
-        await server.Kill(Stop);
-        await server.StartAgain(Stop);
+        await server.Kill(Cancellation);
+        await server.StartAgain(Cancellation);
         Assert.Single((await All(server)).Kvs);
-        await server.Stop(Stop);
-        MustSucceed(await Tool.Granary(Stop, "check", server.DataDirectory));
+        await server.Stop(Cancellation);
+        MustSucceed(await Tool.Granary(Cancellation, "check", server.DataDirectory));
     }
 
     [Fact]
     public async Task A_restore_removes_what_an_earlier_one_left_and_nothing_else()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
         await Put(server, "k", "v");
         var file = await Save(server, "some.db");
         Fill(PathOf("data.unfinished"), "unfinished lock store/CURRENT snapshot.db mine");
-        var refused = await Tool.Granary(Stop, "snapshot", "restore", file, "--data-dir", PathOf("data"));
+        var refused = await Tool.Granary(Cancellation, "snapshot", "restore", file, "--data-dir", PathOf("data"));
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("mine in it is", Assert.Single(refused.All.Trim().Split('\n')), StringComparison.Ordinal);
         Assert.Equal(5, Directory.EnumerateFileSystemEntries(PathOf("data.unfinished")).Count());
 
         File.Delete(PathOf("data.unfinished/mine"));
-        MustSucceed(await Tool.Granary(Stop, "snapshot", "restore", file, "--data-dir", PathOf("data")));
+        MustSucceed(await Tool.Granary(Cancellation, "snapshot", "restore", file, "--data-dir", PathOf("data")));
         Assert.False(Directory.Exists(PathOf("data.unfinished")));
     }
 

@@ -17,10 +17,10 @@ public sealed class ImportTests : SnapshotTest
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task What_comes_is_the_source_with_all_its_history(Product product)
+    public async Task The_copy_equals_the_source_with_all_its_history(Product product)
     {
-        await using var source = await Server.Start(product, Stop);
-        var compacted = await Workload.Fill(source, Keys, seed: 3, Stop);
+        await using var source = await Server.Start(product, Cancellation);
+        var compacted = await Workload.Fill(source, Keys, seed: 3, Cancellation);
         await using var target = await Imported(source.Endpoint, null);
         await MustBeAlike(source, target, compacted, compacted, compacted + 1, compacted + 77, compacted + 200);
     }
@@ -30,7 +30,7 @@ public sealed class ImportTests : SnapshotTest
     [InlineData(Product.Granary)]
     public async Task A_source_that_was_never_compacted_comes_with_every_change_there_ever_was(Product product)
     {
-        await using var source = await Server.Start(product, Stop);
+        await using var source = await Server.Start(product, Cancellation);
         await using (var empty = await Imported(source.Endpoint, null))
         {
             Assert.Equal(1, (await All(empty)).Header.Revision);
@@ -50,7 +50,7 @@ public sealed class ImportTests : SnapshotTest
     [InlineData(Product.Granary)]
     public async Task A_source_compacted_to_its_last_revision_comes_as_it_is(Product product)
     {
-        await using var source = await Server.Start(product, Stop);
+        await using var source = await Server.Start(product, Cancellation);
         for (var i = 0; i < 20; i++)
         {
             await Put(source, $"k{i % 7}", $"{i}");
@@ -66,7 +66,7 @@ public sealed class ImportTests : SnapshotTest
     [InlineData(false)]
     public async Task Ten_cuts_have_less_than_a_tenth_sent_again(bool isCompacted)
     {
-        await using var source = await Server.Start(Product.Etcd, Stop);
+        await using var source = await Server.Start(Product.Etcd, Cancellation);
         var compacted = await FillLarge(source, isCompacted);
         await using var whole = TcpProxy.To(source);
         await using (var target = await Imported(whole.Endpoint, null))
@@ -90,8 +90,8 @@ public sealed class ImportTests : SnapshotTest
     [InlineData(true)]
     public async Task A_source_that_compacts_meanwhile_comes_as_of_then(bool compactsWhatWasNotFetched)
     {
-        await using var source = await Server.Start(Product.Etcd, Stop);
-        await Workload.Fill(source, Keys, seed: 5, Stop);
+        await using var source = await Server.Start(Product.Etcd, Cancellation);
+        await Workload.Fill(source, Keys, seed: 5, Cancellation);
         var compacted = 0L;
         await using var proxy = TcpProxy.Cutting(source, 1_500_000, cuts: 1, whenCut: async () =>
         {
@@ -101,7 +101,7 @@ public sealed class ImportTests : SnapshotTest
                 await Put(source, $"key/{i * 61 % Keys:D7}", $"again {i}");
                 if (i % 3 == 0)
                 {
-                    await new KV.KVClient(source.Channel).DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes($"key/{i * 67 % Keys:D7}") }, cancellationToken: Stop);
+                    await new KV.KVClient(source.Channel).DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes($"key/{i * 67 % Keys:D7}") }, cancellationToken: Cancellation);
                 }
             }
 
@@ -115,10 +115,10 @@ public sealed class ImportTests : SnapshotTest
     [Fact]
     public async Task A_long_history_comes_as_a_snapshot_and_when_that_breaks_off_by_keys_and_changes()
     {
-        await using var source = await Server.Start(Product.Etcd, Stop);
+        await using var source = await Server.Start(Product.Etcd, Cancellation);
         await Parallel.ForEachAsync(
             Enumerable.Range(0, 51_000),
-            new ParallelOptions { MaxDegreeOfParallelism = 100, CancellationToken = Stop },
+            new ParallelOptions { MaxDegreeOfParallelism = 100, CancellationToken = Cancellation },
             async (i, _) => await Put(source, $"k{i % 1_000}", $"{i}"));
         await using (var target = await Imported(source.Endpoint, null))
         {
@@ -137,10 +137,10 @@ public sealed class ImportTests : SnapshotTest
     [Fact]
     public async Task A_busy_source_is_copied_as_it_was_at_one_revision()
     {
-        await using var source = await Server.Start(Product.Etcd, Stop);
-        await Workload.Fill(source, Keys, seed: 7, Stop);
-        using var done = CancellationTokenSource.CreateLinkedTokenSource(Stop);
-        var writing = Parallel.ForEachAsync(Enumerable.Range(0, 4), new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = Stop }, async (writer, token) =>
+        await using var source = await Server.Start(Product.Etcd, Cancellation);
+        await Workload.Fill(source, Keys, seed: 7, Cancellation);
+        using var done = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        var writing = Parallel.ForEachAsync(Enumerable.Range(0, 4), new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = Cancellation }, async (writer, token) =>
         {
             var leases = new Protos.Lease.LeaseClient(source.Channel);
             for (var i = 0; !done.IsCancellationRequested; i++)
@@ -160,38 +160,38 @@ public sealed class ImportTests : SnapshotTest
         var there = await All(target);
         var asOfThen = await All(source, there.Header.Revision);
         MustEqual(asOfThen.Kvs, there.Kvs, "pairs");
-        var granted = (await new Protos.Lease.LeaseClient(target.Channel).LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Stop))
+        var granted = (await new Protos.Lease.LeaseClient(target.Channel).LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation))
             .Leases.Select(lease => lease.ID).ToHashSet();
         Assert.All(there.Kvs.Where(pair => pair.Lease != 0), pair => Assert.Contains(pair.Lease, granted));
-        await target.Stop(Stop);
-        MustSucceed(await Tool.Granary(Stop, "check", target.DataDirectory));
+        await target.Stop(Cancellation);
+        MustSucceed(await Tool.Granary(Cancellation, "check", target.DataDirectory));
     }
 
     [Fact]
     public async Task A_source_with_users_is_fetched_as_a_snapshot()
     {
-        await using var source = await Server.Start(Product.Etcd, Stop);
+        await using var source = await Server.Start(Product.Etcd, Cancellation);
         await Put(source, "k", "v");
-        await new Auth.AuthClient(source.Channel).UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" }, cancellationToken: Stop);
+        await new Auth.AuthClient(source.Channel).UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" }, cancellationToken: Cancellation);
         await using var target = Server.NotStarted(Product.Granary);
-        var run = await Tool.Granary(Stop, "import", "--from", source.Endpoint, "--data-dir", target.DataDirectory);
+        var run = await Tool.Granary(Cancellation, "import", "--from", source.Endpoint, "--data-dir", target.DataDirectory);
         MustSucceed(run);
         Assert.Contains("1 users and 0 roles", run.Error, StringComparison.Ordinal);
-        await target.StartAgain(Stop);
+        await target.StartAgain(Cancellation);
         await MustBeAlike(source, target, 0);
     }
 
     [Fact]
     public async Task An_import_logs_in_again_when_the_source_rejects_its_token()
     {
-        await using var source = await Server.Start(Product.Etcd, Stop, "--bcrypt-cost=4");
+        await using var source = await Server.Start(Product.Etcd, Cancellation, "--bcrypt-cost=4");
         await Put(source, "large", new string('v', 1_000_000));
         await Etcdctl("user add root:secret", "user grant-role root root", "auth enable");
 
         // Disabling authentication invalidates all tokens.
         await using var proxy = TcpProxy.Cutting(
             source, 500_000, cuts: 1, whenCut: () => Etcdctl("--user root:secret auth disable", "auth enable"));
-        var run = await Tool.Granary(Stop, "import", "--from", proxy.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
+        var run = await Tool.Granary(Cancellation, "import", "--from", proxy.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
         MustSucceed(run);
         Assert.Equal(0, proxy.CutsLeft);
 
@@ -202,7 +202,7 @@ public sealed class ImportTests : SnapshotTest
         {
             foreach (var command in commands)
             {
-                MustSucceed(await Tool.Etcdctl(source, Stop, command.Split(' ')));
+                MustSucceed(await Tool.Etcdctl(source, Cancellation, command.Split(' ')));
             }
         }
     }
@@ -210,19 +210,19 @@ public sealed class ImportTests : SnapshotTest
     [Fact]
     public async Task A_user_is_an_error_if_the_source_has_authentication_disabled()
     {
-        await using var source = await Server.Start(Product.Etcd, Stop);
-        var run = await Tool.Granary(Stop, "import", "--from", source.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
+        await using var source = await Server.Start(Product.Etcd, Cancellation);
+        var run = await Tool.Granary(Cancellation, "import", "--from", source.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
         Assert.Equal(1, run.ExitCode);
         Assert.Contains("authentication is not enabled", run.Error, StringComparison.Ordinal);
         Assert.Empty(Directory.EnumerateFileSystemEntries(PathOf("")));
     }
 
     [Fact]
-    public async Task A_source_that_stays_away_is_given_up_with_nothing_left()
+    public async Task A_source_that_stays_unreachable_times_out_and_leaves_no_files()
     {
-        await using var source = await Server.Start(Product.Etcd, Stop);
-        await source.Kill(Stop);
-        var run = await Tool.Granary(Stop, "import", "--from", source.Endpoint, "--data-dir", PathOf("data"));
+        await using var source = await Server.Start(Product.Etcd, Cancellation);
+        await source.Kill(Cancellation);
+        var run = await Tool.Granary(Cancellation, "import", "--from", source.Endpoint, "--data-dir", PathOf("data"));
         Assert.Equal(1, run.ExitCode);
         Assert.Contains("cannot be reached", run.Error, StringComparison.Ordinal);
         Assert.Empty(Directory.EnumerateFileSystemEntries(PathOf("")));
@@ -232,19 +232,19 @@ public sealed class ImportTests : SnapshotTest
     private static async Task<Server> Imported(string endpoint, string? said)
     {
         var target = Server.NotStarted(Product.Granary);
-        var run = await Tool.Granary(Stop, "import", "--from", endpoint, "--data-dir", target.DataDirectory);
+        var run = await Tool.Granary(Cancellation, "import", "--from", endpoint, "--data-dir", target.DataDirectory);
         MustSucceed(run);
         if (said is not null)
         {
             Assert.Contains(said, run.Error, StringComparison.Ordinal);
         }
 
-        await target.StartAgain(Stop);
+        await target.StartAgain(Cancellation);
         return target;
     }
 
     private static async Task Compact(Server server, long revision) =>
-        await new KV.KVClient(server.Channel).CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Stop);
+        await new KV.KVClient(server.Channel).CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Cancellation);
 
     /// <summary>
     /// Returns the compacted revision. Values range from small to large, and a tenth are replaced. They are random, so that they cannot be
@@ -272,10 +272,10 @@ public sealed class ImportTests : SnapshotTest
             {
                 await kv.PutAsync(
                     new PutRequest { Key = Bytes($"{part:D4}/rest/{rest}"), Value = ByteString.CopyFrom(bytes, 0, Math.Min(1 << 18, bytes.Length - rest)) },
-                    cancellationToken: Stop);
+                    cancellationToken: Cancellation);
             }
 
-            last = (await kv.TxnAsync(txn, cancellationToken: Stop)).Header.Revision;
+            last = (await kv.TxnAsync(txn, cancellationToken: Cancellation)).Header.Revision;
         }
 
         if (!isCompacted)

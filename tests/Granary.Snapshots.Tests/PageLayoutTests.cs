@@ -8,7 +8,7 @@ public sealed class PageLayoutTests : SnapshotTest
     {
         // A branch page holds 123 leaves, and a leaf two of these values. The last two are versions of one key.
         const int Puts = 124 * 2;
-        await using var granary = await Server.Start(Product.Granary, Stop);
+        await using var granary = await Server.Start(Product.Granary, Cancellation);
         for (var i = 1; i <= Puts; i++)
         {
             await Put(granary, $"key/{Math.Min(i, Puts - 1)}", new string('v', 1900));
@@ -22,7 +22,7 @@ public sealed class PageLayoutTests : SnapshotTest
     {
         const int Puts = 500;
         const int ValueBytes = 4096;
-        await using var granary = await Server.Start(Product.Granary, Stop);
+        await using var granary = await Server.Start(Product.Granary, Cancellation);
         for (var i = 0; i < Puts; i++)
         {
             await Put(granary, $"key/{(i % 3 == 0 ? i : 0)}", $"{i}".PadRight(ValueBytes));
@@ -40,7 +40,7 @@ public sealed class PageLayoutTests : SnapshotTest
         await MustBeAlike(granary, etcd, compacted: 0);
         var last = (await All(granary)).Header.Revision;
 
-        var compaction = await Tool.Etcdctl(etcd, Stop, "compaction", "--physical", $"{last}");
+        var compaction = await Tool.Etcdctl(etcd, Cancellation, "compaction", "--physical", $"{last}");
 
         Assert.True(compaction.ExitCode == 0, compaction.All + etcd.Log);
         await MustBeAlike(granary, etcd, last);

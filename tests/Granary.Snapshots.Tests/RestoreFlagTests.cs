@@ -16,14 +16,14 @@ public sealed class RestoreFlagTests : SnapshotTest
     {
         string file;
         long before;
-        await using (var server = await Server.Start(source, Stop))
+        await using (var server = await Server.Start(source, Cancellation))
         {
             for (var i = 0; i < 20; i++)
             {
                 await Put(server, $"key-{i % 7}", $"value-{i}");
             }
 
-            await new KV.KVClient(server.Channel).DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("key-3") }, cancellationToken: Stop);
+            await new KV.KVClient(server.Channel).DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("key-3") }, cancellationToken: Cancellation);
             before = (await All(server)).Header.Revision;
             file = await Save(server, "snapshot.db");
         }
@@ -46,11 +46,11 @@ public sealed class RestoreFlagTests : SnapshotTest
 
         // The next write gets a revision after all earlier ones, and survives a restart.
         Assert.Equal((await Put(etcd, "key-1", "new")).Header.Revision, (await Put(granary, "key-1", "new")).Header.Revision);
-        await granary.Kill(Stop);
-        await granary.StartAgain(Stop);
+        await granary.Kill(Cancellation);
+        await granary.StartAgain(Cancellation);
         Assert.Equal((before + 1001, "new"), (await All(granary)).Kvs.Where(static pair => pair.Key == Bytes("key-1")).Select(static pair => (pair.ModRevision, pair.Value.ToStringUtf8())).Single());
-        Assert.Equal(0, await granary.Stop(Stop));
-        MustSucceed(await Tool.Granary(Stop, "check", granary.DataDirectory));
+        Assert.Equal(0, await granary.Stop(Cancellation));
+        MustSucceed(await Tool.Granary(Cancellation, "check", granary.DataDirectory));
 
         // A later snapshot of such an etcd has a record without a key, from when its revision was bumped.
         await using var moved = await GranaryOf(await Save(etcd, "later.db"));
@@ -65,11 +65,11 @@ public sealed class RestoreFlagTests : SnapshotTest
     [InlineData("--name x")]
     [InlineData("--initial-cluster x=http://localhost:2380")]
     [InlineData("--name x --initial-cluster x=http://localhost:2380 --initial-advertise-peer-urls http://localhost:2399")]
-    public async Task What_etcdutl_refuses_is_refused_and_nothing_is_made(string flags)
+    public async Task Input_that_etcdutl_rejects_is_rejected_and_creates_nothing(string flags)
     {
         var file = await Small();
-        var etcdutl = await Tool.Etcdutl(Stop, ["snapshot", "restore", file, "--data-dir", PathOf("etcd"), .. flags.Split(' ')]);
-        var granary = await Tool.Granary(Stop, ["snapshot", "restore", file, "--data-dir", PathOf("granary"), .. flags.Split(' ')]);
+        var etcdutl = await Tool.Etcdutl(Cancellation, ["snapshot", "restore", file, "--data-dir", PathOf("etcd"), .. flags.Split(' ')]);
+        var granary = await Tool.Granary(Cancellation, ["snapshot", "restore", file, "--data-dir", PathOf("granary"), .. flags.Split(' ')]);
         Assert.NotEqual(0, etcdutl.ExitCode);
         Assert.NotEqual(0, granary.ExitCode);
         Assert.StartsWith("granary: ", granary.Error, StringComparison.Ordinal);
@@ -82,12 +82,12 @@ public sealed class RestoreFlagTests : SnapshotTest
         var file = await Small();
         string[] Restore(string cluster) =>
             ["snapshot", "restore", file, "--data-dir", PathOf("data"), "--name", "x", "--initial-cluster", cluster, "--initial-advertise-peer-urls", "http://a:2380", "--initial-cluster-token", "t", "--wal-dir", "w"];
-        var several = await Tool.Granary(Stop, Restore("x=http://a:2380,y=http://b:2380"));
+        var several = await Tool.Granary(Cancellation, Restore("x=http://a:2380,y=http://b:2380"));
         MustSucceed(several);
-        Assert.Contains("a Raft journal", (await Tool.Granary(Stop, "check", PathOf("data"))).Output, StringComparison.Ordinal);
+        Assert.Contains("a Raft journal", (await Tool.Granary(Cancellation, "check", PathOf("data"))).Output, StringComparison.Ordinal);
         Directory.Delete(PathOf("data"), recursive: true);
 
-        var one = await Tool.Granary(Stop, Restore("x=http://a:2380"));
+        var one = await Tool.Granary(Cancellation, Restore("x=http://a:2380"));
         MustSucceed(one);
         Assert.False(Directory.Exists(Path.Combine(PathOf("data"), "raft")));
         Assert.Contains("--wal-dir w has no meaning here", one.Error, StringComparison.Ordinal);
@@ -96,7 +96,7 @@ public sealed class RestoreFlagTests : SnapshotTest
 
     private async Task<string> Small()
     {
-        await using var server = await Server.Start(Product.Granary, Stop, "--engine=memory");
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=memory");
         await Put(server, "a", "b");
         return await Save(server, "small.db");
     }
@@ -115,10 +115,10 @@ public sealed class RestoreFlagTests : SnapshotTest
 
     private static async Task<string> EndOfWatch(Server server, long revision)
     {
-        using var call = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
+        using var call = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
         await call.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("key"), RangeEnd = Bytes("kez"), StartRevision = revision } }, Stop);
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("key"), RangeEnd = Bytes("kez"), StartRevision = revision } }, Cancellation);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         deadline.CancelAfter(TimeSpan.FromSeconds(60));
         Assert.True(await call.ResponseStream.MoveNext(deadline.Token));
         Assert.True(await call.ResponseStream.MoveNext(deadline.Token));

@@ -12,8 +12,8 @@ public sealed class RoundTripTests : SnapshotTest
     public async Task Etcd_to_granary_to_etcd_keeps_keys_history_deletes_leases_users_and_compaction()
     {
         var seed = Seeds.Next();
-        await using var etcd = await Server.Start(Product.Etcd, Stop);
-        var compacted = await Workload.Fill(etcd, Keys, seed, Stop);
+        await using var etcd = await Server.Start(Product.Etcd, Cancellation);
+        var compacted = await Workload.Fill(etcd, Keys, seed, Cancellation);
         await AddUsers(etcd);
         var last = (await All(etcd)).Header.Revision;
         var there = await Save(etcd, "there.db");
@@ -26,8 +26,8 @@ public sealed class RoundTripTests : SnapshotTest
         await using var again = await EtcdOf(back);
         await MustBeAlike(etcd, again, compacted, compacted, compacted + 100, last - 1);
         Assert.Equal(await Users(etcd), await Users(again));
-        MustSucceed(await Tool.Granary(Stop, "snapshot", "restore", back, "--data-dir", PathOf("again")));
-        MustSucceed(await Tool.Granary(Stop, "check", PathOf("again")));
+        MustSucceed(await Tool.Granary(Cancellation, "snapshot", "restore", back, "--data-dir", PathOf("again")));
+        MustSucceed(await Tool.Granary(Cancellation, "check", PathOf("again")));
 
         // All of them continue from the same state.
         foreach (var server in (Server[])[etcd, granary, again])
@@ -38,11 +38,11 @@ public sealed class RoundTripTests : SnapshotTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task What_was_written_to_granary_is_served_by_etcd_and_comes_back()
+    public async Task Data_from_Granary_is_served_by_etcd_and_can_be_copied_back()
     {
         var seed = Seeds.Next();
-        await using var granary = await Server.Start(Product.Granary, Stop);
-        var compacted = await Workload.Fill(granary, 2000, seed, Stop);
+        await using var granary = await Server.Start(Product.Granary, Cancellation);
+        var compacted = await Workload.Fill(granary, 2000, seed, Cancellation);
         var file = await Save(granary, "granary.db");
         await MustHaveSameStatus(file, granary);
         await using var etcd = await EtcdOf(file);
@@ -57,7 +57,7 @@ public sealed class RoundTripTests : SnapshotTest
     [InlineData(Product.Granary)]
     public async Task A_store_in_which_nothing_ever_happened_goes_either_way(Product product)
     {
-        await using var server = await Server.Start(product, Stop);
+        await using var server = await Server.Start(product, Cancellation);
         var file = await Save(server, "empty.db");
         await MustHaveSameStatus(file, server);
         await using var etcd = await EtcdOf(file);
@@ -71,11 +71,11 @@ public sealed class RoundTripTests : SnapshotTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_store_compacted_to_its_last_revision_where_everything_was_deleted_keeps_that_revision()
     {
-        await using var granary = await Server.Start(Product.Granary, Stop);
+        await using var granary = await Server.Start(Product.Granary, Cancellation);
         await Put(granary, "a", "1");
         var kv = new KV.KVClient(granary.Channel);
-        var deleted = await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("a") }, cancellationToken: Stop);
-        await kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision, Physical = true }, cancellationToken: Stop);
+        var deleted = await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("a") }, cancellationToken: Cancellation);
+        await kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision, Physical = true }, cancellationToken: Cancellation);
         var file = await Save(granary, "gone.db");
         await using var etcd = await EtcdOf(file);
         await using var again = await GranaryOf(file);
@@ -87,12 +87,12 @@ public sealed class RoundTripTests : SnapshotTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task Alarms_go_along_and_hold_until_they_are_disarmed()
     {
-        await using var etcd = await Server.Start(Product.Etcd, Stop);
+        await using var etcd = await Server.Start(Product.Etcd, Cancellation);
         await Put(etcd, "a", "1");
         foreach (var member in (ulong[])[5, 1000])
         {
             await new Maintenance.MaintenanceClient(etcd.Channel).AlarmAsync(
-                new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = member }, cancellationToken: Stop);
+                new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = member }, cancellationToken: Cancellation);
         }
 
         var there = await Save(etcd, "there.db");
@@ -103,22 +103,22 @@ public sealed class RoundTripTests : SnapshotTest
         await using var again = await EtcdOf(await Save(granary, "back.db"));
         Assert.Equal(await Alarms(etcd), await Alarms(again));
 
-        MustSucceed(await Tool.Etcdctl(granary, Stop, "alarm", "disarm"));
+        MustSucceed(await Tool.Etcdctl(granary, Cancellation, "alarm", "disarm"));
         await Put(granary, "a", "2");
-        await granary.Kill(Stop);
-        await granary.StartAgain(Stop);
+        await granary.Kill(Cancellation);
+        await granary.StartAgain(Cancellation);
         await Put(granary, "a", "3");
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_database_copied_out_of_a_stopped_etcd_is_restored_when_told_that_it_has_no_hash()
+    public async Task A_database_copied_from_a_stopped_etcd_is_restored_if_the_hash_check_is_skipped()
     {
-        await using var etcd = await Server.Start(Product.Etcd, Stop);
+        await using var etcd = await Server.Start(Product.Etcd, Cancellation);
         await Put(etcd, "a", "1");
-        await etcd.Stop(Stop);
+        await etcd.Stop(Cancellation);
         var database = Path.Combine(etcd.DataDirectory, "member", "snap", "db");
-        var refused = await Tool.Granary(Stop, "snapshot", "restore", database, "--data-dir", PathOf("data"));
+        var refused = await Tool.Granary(Cancellation, "snapshot", "restore", database, "--data-dir", PathOf("data"));
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("--skip-hash-check", refused.Error, StringComparison.Ordinal);
         await using var granary = await GranaryOf(database, "--skip-hash-check");
@@ -133,13 +133,13 @@ public sealed class RoundTripTests : SnapshotTest
             ["role", "grant-permission", "reading", "read", "key/", "key0"], ["user", "grant-role", "reader", "reading"], ["user", "grant-role", "root", "root"],
         ])
         {
-            MustSucceed(await Tool.Etcdctl(etcd, Stop, command));
+            MustSucceed(await Tool.Etcdctl(etcd, Cancellation, command));
         }
     }
 
     private static async Task<string> Alarms(Server server)
     {
-        var run = await Tool.Etcdctl(server, Stop, "alarm", "list");
+        var run = await Tool.Etcdctl(server, Cancellation, "alarm", "list");
         MustSucceed(run);
         return string.Join('\n', run.Output.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Order(StringComparer.Ordinal));
     }
@@ -149,7 +149,7 @@ public sealed class RoundTripTests : SnapshotTest
         var shown = "";
         foreach (var command in (string[][])[["user", "list"], ["role", "list"], ["user", "get", "reader"], ["role", "get", "reading"], ["user", "get", "root"]])
         {
-            var run = await Tool.Etcdctl(etcd, Stop, command);
+            var run = await Tool.Etcdctl(etcd, Cancellation, command);
             MustSucceed(run);
             shown += run.Output;
         }
@@ -160,8 +160,8 @@ public sealed class RoundTripTests : SnapshotTest
 
     private static async Task MustHaveSameStatus(string file, Server source)
     {
-        var theirs = await Tool.Etcdutl(Stop, "snapshot", "status", file, "-w", "json");
-        var ours = await Tool.Granary(Stop, "snapshot", "status", file, "--json");
+        var theirs = await Tool.Etcdutl(Cancellation, "snapshot", "status", file, "-w", "json");
+        var ours = await Tool.Granary(Cancellation, "snapshot", "status", file, "--json");
         MustSucceed(theirs);
         MustSucceed(ours);
         using var expected = JsonDocument.Parse(theirs.Output);

@@ -12,15 +12,15 @@ public sealed class SnapshotCallTests : SnapshotTest
     [Fact]
     public async Task Blobs_count_down_to_the_hash_of_all_of_them_which_comes_last()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
         for (var i = 0; i < 10; i++)
         {
             await Put(server, $"key{i}", new string('v', i == 5 ? 1_000_000 : 50_000));
         }
 
-        using var call = new Maintenance.MaintenanceClient(server.Channel).Snapshot(new SnapshotRequest(), cancellationToken: Stop);
+        using var call = new Maintenance.MaintenanceClient(server.Channel).Snapshot(new SnapshotRequest(), cancellationToken: Cancellation);
         var parts = new List<SnapshotResponse>();
-        await foreach (var part in call.ResponseStream.ReadAllAsync(Stop))
+        await foreach (var part in call.ResponseStream.ReadAllAsync(Cancellation))
         {
             parts.Add(part);
         }
@@ -45,12 +45,12 @@ public sealed class SnapshotCallTests : SnapshotTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_snapshot_taken_while_others_write_is_of_one_revision()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
-        using var done = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
+        using var done = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var kv = new KV.KVClient(server.Channel);
 
         // Both keys of a pair always have the same value, the number of the txn that wrote them.
-        var writing = Parallel.ForEachAsync(Enumerable.Range(0, 4), new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = Stop }, async (writer, token) =>
+        var writing = Parallel.ForEachAsync(Enumerable.Range(0, 4), new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = Cancellation }, async (writer, token) =>
         {
             for (var i = 0; !done.IsCancellationRequested; i++)
             {
@@ -64,7 +64,7 @@ public sealed class SnapshotCallTests : SnapshotTest
         for (var i = 0; i < 3; i++)
         {
             var before = (await All(server)).Header.Revision;
-            await Eventually.Holds("some more was written", async () => (await All(server)).Header.Revision > before + 300, Deadline, Stop);
+            await Eventually.Holds("some more was written", async () => (await All(server)).Header.Revision > before + 300, Deadline, Cancellation);
             files.Add(await Save(server, $"{i}.db"));
         }
 
@@ -88,11 +88,11 @@ public sealed class SnapshotCallTests : SnapshotTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task Clients_that_leave_in_the_middle_leave_no_file_and_no_state_behind()
+    public async Task Clients_that_disconnect_midway_leak_no_file_and_no_state()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
-        await Workload.Fill(server, 20_000, seed: 1, Stop);
-        await Parallel.ForEachAsync(Enumerable.Range(0, 20), new ParallelOptions { MaxDegreeOfParallelism = 5, CancellationToken = Stop }, async (i, token) =>
+        await using var server = await Server.Start(Product.Granary, Cancellation);
+        await Workload.Fill(server, 20_000, seed: 1, Cancellation);
+        await Parallel.ForEachAsync(Enumerable.Range(0, 20), new ParallelOptions { MaxDegreeOfParallelism = 5, CancellationToken = Cancellation }, async (i, token) =>
         {
             using var leaving = CancellationTokenSource.CreateLinkedTokenSource(token);
             using var call = new Maintenance.MaintenanceClient(server.Channel).Snapshot(new SnapshotRequest(), cancellationToken: leaving.Token);
@@ -110,7 +110,7 @@ public sealed class SnapshotCallTests : SnapshotTest
             });
             Assert.Equal(StatusCode.Cancelled, left.StatusCode);
         });
-        await Eventually.Holds("no temporary file is open", () => Task.FromResult(!OpenFiles(server).Any(file => file.Contains("spool-", StringComparison.Ordinal))), Deadline, Stop);
+        await Eventually.Holds("no temporary file is open", () => Task.FromResult(!OpenFiles(server).Any(file => file.Contains("spool-", StringComparison.Ordinal))), Deadline, Cancellation);
         Assert.DoesNotContain(Directory.EnumerateFiles(server.DataDirectory), file => file.Contains("spool-", StringComparison.Ordinal));
         Assert.DoesNotContain("Exception", server.Log, StringComparison.Ordinal);
         await Save(server, "after.db");

@@ -10,7 +10,7 @@ public abstract class SnapshotTest : IDisposable
 
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-snapshots-").FullName;
 
-    protected static CancellationToken Stop => TestContext.Current.CancellationToken;
+    protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose()
     {
@@ -21,13 +21,13 @@ public abstract class SnapshotTest : IDisposable
     protected string PathOf(string name) => Path.Combine(_directory, name);
 
     protected static async Task<PutResponse> Put(Server server, string key, string value, long lease = 0) =>
-        await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease }, cancellationToken: Stop);
+        await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease }, cancellationToken: Cancellation);
 
     /// <summary>Saves a snapshot with etcdctl; returns the file.</summary>
     protected async Task<string> Save(Server server, string name)
     {
         var file = PathOf(name);
-        MustSucceed(await Tool.Etcdctl(server, Stop, "snapshot", "save", file));
+        MustSucceed(await Tool.Etcdctl(server, Cancellation, "snapshot", "save", file));
         return file;
     }
 
@@ -35,8 +35,8 @@ public abstract class SnapshotTest : IDisposable
     protected static async Task<Server> GranaryOf(string file, params string[] options)
     {
         var server = Server.NotStarted(Product.Granary);
-        MustSucceed(await Tool.Granary(Stop, ["snapshot", "restore", file, "--data-dir", server.DataDirectory, .. options]));
-        await server.StartAgain(Stop);
+        MustSucceed(await Tool.Granary(Cancellation, ["snapshot", "restore", file, "--data-dir", server.DataDirectory, .. options]));
+        await server.StartAgain(Cancellation);
         return server;
     }
 
@@ -48,12 +48,12 @@ public abstract class SnapshotTest : IDisposable
     {
         var server = Server.NotStarted(Product.Etcd, flags);
         MustSucceed(await Tool.Etcdutl(
-            Stop,
+            Cancellation,
             [
                 "snapshot", "restore", file, "--data-dir", server.DataDirectory, "--name", Server.Name,
                 "--initial-cluster", $"{Server.Name}={server.PeerAddress}", "--initial-advertise-peer-urls", server.PeerAddress, .. restoreFlags,
             ]));
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         return server;
     }
 
@@ -61,7 +61,7 @@ public abstract class SnapshotTest : IDisposable
 
     protected static async Task<RangeResponse> All(Server server, long revision = 0) =>
         await new KV.KVClient(server.Channel).RangeAsync(
-            new RangeRequest { Key = Everything, RangeEnd = Everything, Revision = revision }, cancellationToken: Stop);
+            new RangeRequest { Key = Everything, RangeEnd = Everything, Revision = revision }, cancellationToken: Cancellation);
 
     /// <summary>
     /// Compares all key-values at the current revision and some past ones, every event from the compacted revision on, and the leases.
@@ -100,13 +100,13 @@ public abstract class SnapshotTest : IDisposable
     /// <summary>The events of a watch from one revision up to another, which must have an event.</summary>
     private static async Task<List<Event>> Events(Server server, long first, long last)
     {
-        using var call = new Protos.Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
+        using var call = new Protos.Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
         await call.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Everything, RangeEnd = Everything, StartRevision = first } }, Stop);
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Everything, RangeEnd = Everything, StartRevision = first } }, Cancellation);
         var events = new List<Event>();
         while (events.Count == 0 || events[^1].Kv.ModRevision < last)
         {
-            Assert.True(await call.ResponseStream.MoveNext(Stop), "the watch ended");
+            Assert.True(await call.ResponseStream.MoveNext(Cancellation), "the watch ended");
             Assert.False(call.ResponseStream.Current.Canceled, call.ResponseStream.Current.ToString());
             events.AddRange(call.ResponseStream.Current.Events);
         }
@@ -118,9 +118,9 @@ public abstract class SnapshotTest : IDisposable
     {
         var leases = new Protos.Lease.LeaseClient(server.Channel);
         var described = new List<string>();
-        foreach (var lease in (await leases.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Stop)).Leases.OrderBy(lease => lease.ID))
+        foreach (var lease in (await leases.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases.OrderBy(lease => lease.ID))
         {
-            var one = await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID, Keys = true }, cancellationToken: Stop);
+            var one = await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID, Keys = true }, cancellationToken: Cancellation);
             described.Add($"{one.ID} granted {one.GrantedTTL}: {string.Join(',', one.Keys.Select(key => key.ToStringUtf8()).Order(StringComparer.Ordinal))}");
         }
 

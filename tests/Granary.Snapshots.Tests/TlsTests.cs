@@ -8,7 +8,7 @@ namespace Granary.Snapshots.Tests;
 public sealed class TlsTests : SnapshotTest
 {
     [Fact]
-    public async Task An_etcd_with_tls_is_copied_with_its_authority_named_and_by_nobody_who_trusts_another()
+    public async Task An_etcd_with_TLS_is_copied_only_with_its_own_CA()
     {
         var (trusted, other) = (new Authority(Made("trusted"), "trusted"), new Authority(Made("other"), "other"));
         await using var plain = await Filled();
@@ -18,7 +18,7 @@ public sealed class TlsTests : SnapshotTest
         await using var granary = Server.NotStarted(Product.Granary);
         foreach (var options in (string[][])[["--cacert", other.CertificateFile], []])
         {
-            var refused = await Tool.Granary(Stop, ["import", "--from", address, "--data-dir", granary.DataDirectory, .. options]);
+            var refused = await Tool.Granary(Cancellation, ["import", "--from", address, "--data-dir", granary.DataDirectory, .. options]);
             Assert.Equal(1, refused.ExitCode);
             Assert.Contains($"{address} is not trusted", refused.Error, StringComparison.Ordinal);
             Assert.Contains("--cacert", refused.Error, StringComparison.Ordinal);
@@ -26,18 +26,18 @@ public sealed class TlsTests : SnapshotTest
             Assert.False(Directory.Exists(granary.DataDirectory) || Directory.Exists(granary.DataDirectory + ".unfinished"));
         }
 
-        MustSucceed(await Tool.Granary(Stop, "import", "--from", address, "--data-dir", granary.DataDirectory, "--cacert", trusted.CertificateFile));
-        await granary.StartAgain(Stop);
+        MustSucceed(await Tool.Granary(Cancellation, "import", "--from", address, "--data-dir", granary.DataDirectory, "--cacert", trusted.CertificateFile));
+        await granary.StartAgain(Cancellation);
         await MustBeAlike(plain, granary, 0);
 
-        await using var running = await Server.Start(Product.Granary, Stop);
-        MustSucceed(await Tool.Granary(Stop, "import", "--from", address, "--to", running.Endpoint, "--once", "--cacert", trusted.CertificateFile));
+        await using var running = await Server.Start(Product.Granary, Cancellation);
+        MustSucceed(await Tool.Granary(Cancellation, "import", "--from", address, "--to", running.Endpoint, "--once", "--cacert", trusted.CertificateFile));
         Assert.Equal((await All(plain)).Kvs.Select(pair => (pair.Key, pair.Value)), (await All(running)).Kvs.Select(pair => (pair.Key, pair.Value)));
-        MustSucceed(await Tool.Granary(Stop, "status", "--endpoint", address, "--cacert", trusted.CertificateFile));
+        MustSucceed(await Tool.Granary(Cancellation, "status", "--endpoint", address, "--cacert", trusted.CertificateFile));
     }
 
     [Fact]
-    public async Task An_etcd_that_asks_for_a_certificate_is_copied_with_one_and_else_it_is_said_what_lacks()
+    public async Task An_etcd_that_requires_a_certificate_is_copied_with_one_and_otherwise_the_error_names_it()
     {
         var authority = new Authority(Made("authority"), "authority");
         var (certificate, key) = authority.Issue("client");
@@ -46,27 +46,27 @@ public sealed class TlsTests : SnapshotTest
         await using var secure = await Secure(plain, address, authority, "--client-cert-auth", "--trusted-ca-file", authority.CertificateFile);
 
         string[] import = ["import", "--from", address, "--data-dir", PathOf("data"), "--cacert", authority.CertificateFile];
-        var refused = await Tool.Granary(Stop, import);
+        var refused = await Tool.Granary(Cancellation, import);
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("--cert", refused.Error, StringComparison.Ordinal);
         Assert.False(Directory.Exists(PathOf("data")));
 
-        var keyless = await Tool.Granary(Stop, [.. import, "--cert", certificate, "--key", PathOf("nowhere.pem")]);
+        var keyless = await Tool.Granary(Cancellation, [.. import, "--cert", certificate, "--key", PathOf("nowhere.pem")]);
         Assert.Equal(1, keyless.ExitCode);
         Assert.Contains("nowhere.pem", Assert.Single(keyless.Error.Trim().Split('\n')), StringComparison.Ordinal);
 
-        MustSucceed(await Tool.Granary(Stop, [.. import, "--cert", certificate, "--key", key]));
-        MustSucceed(await Tool.Granary(Stop, "check", PathOf("data")));
+        MustSucceed(await Tool.Granary(Cancellation, [.. import, "--cert", certificate, "--key", key]));
+        MustSucceed(await Tool.Granary(Cancellation, "check", PathOf("data")));
     }
 
     [Fact]
-    public async Task An_endpoint_with_tls_that_is_named_without_https_is_told_so()
+    public async Task A_TLS_endpoint_that_is_named_without_https_gets_a_clear_error()
     {
         var authority = new Authority(Made("authority"), "authority");
         await using var plain = await Filled();
         var port = LoopbackPorts.Take();
         await using var secure = await Secure(plain, $"https://127.0.0.1:{port}", authority);
-        var refused = await Tool.Granary(Stop, "import", "--from", $"127.0.0.1:{port}", "--data-dir", PathOf("data"));
+        var refused = await Tool.Granary(Cancellation, "import", "--from", $"127.0.0.1:{port}", "--data-dir", PathOf("data"));
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("https://", refused.Error, StringComparison.Ordinal);
     }
@@ -79,13 +79,13 @@ public sealed class TlsTests : SnapshotTest
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
-        var import = Tool.Granary(Stop, "import", "--from", listener.LocalEndpoint.ToString()!, "--data-dir", PathOf("data"));
-        while (listener.AcceptSocketAsync(Stop).AsTask() is var accepted && await Task.WhenAny(accepted, import) == accepted)
+        var import = Tool.Granary(Cancellation, "import", "--from", listener.LocalEndpoint.ToString()!, "--data-dir", PathOf("data"));
+        while (listener.AcceptSocketAsync(Cancellation).AsTask() is var accepted && await Task.WhenAny(accepted, import) == accepted)
         {
             using var connection = await accepted;
             if (bytesRead > 0)
             {
-                await connection.ReceiveAsync(new byte[bytesRead], Stop);
+                await connection.ReceiveAsync(new byte[bytesRead], Cancellation);
             }
 
             connection.Close(timeout: 0);
@@ -99,34 +99,34 @@ public sealed class TlsTests : SnapshotTest
     {
         var authority = new Authority(Made("authority"), "authority");
         await using var source = await Filled();
-        await using var open = await Server.Start(Product.Granary, Stop);
+        await using var open = await Server.Start(Product.Granary, Cancellation);
         var auth = new Protos.Auth.AuthClient(open.Channel);
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" }, cancellationToken: Stop);
-        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Stop);
-        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" }, cancellationToken: Cancellation);
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Cancellation);
+        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
 
         var address = $"https://127.0.0.1:{LoopbackPorts.Take()}";
         var (certificate, key) = authority.Issue("server");
         await using var target = Server.NotStarted(
             Product.Granary, "--listen-client-urls", address, "--advertise-client-urls", address, "--cert-file", certificate, "--key-file", key);
-        MustSucceed(await Tool.Granary(Stop, "import", "--from", open.Endpoint, "--user", "root:secret", "--data-dir", target.DataDirectory));
-        await target.StartAgain(Stop);
+        MustSucceed(await Tool.Granary(Cancellation, "import", "--from", open.Endpoint, "--user", "root:secret", "--data-dir", target.DataDirectory));
+        await target.StartAgain(Cancellation);
 
         string[] import = ["import", "--from", source.Endpoint, "--to", address, "--once"];
         await MustSay("--to-cacert", import);
         await MustSay("user name is empty", [.. import, "--to-cacert", authority.CertificateFile]);
         string[] credentials = ["cacert", authority.CertificateFile, "user", "root:secret"];
-        MustSucceed(await Tool.Granary(Stop, [.. import, .. credentials.Select((text, i) => i % 2 == 0 ? $"--to-{text}" : text)]));
+        MustSucceed(await Tool.Granary(Cancellation, [.. import, .. credentials.Select((text, i) => i % 2 == 0 ? $"--to-{text}" : text)]));
 
         await using var copy = Server.NotStarted(Product.Granary);
         MustSucceed(await Tool.Granary(
-            Stop, ["import", "--from", address, "--data-dir", copy.DataDirectory, "--auth-disabled", .. credentials.Select((text, i) => i % 2 == 0 ? $"--{text}" : text)]));
-        await copy.StartAgain(Stop);
+            Cancellation, ["import", "--from", address, "--data-dir", copy.DataDirectory, "--auth-disabled", .. credentials.Select((text, i) => i % 2 == 0 ? $"--{text}" : text)]));
+        await copy.StartAgain(Cancellation);
         Assert.Equal((await All(source)).Kvs.Select(pair => (pair.Key, pair.Value)), (await All(copy)).Kvs.Select(pair => (pair.Key, pair.Value)));
 
         static async Task MustSay(string text, string[] command)
         {
-            var refused = await Tool.Granary(Stop, command);
+            var refused = await Tool.Granary(Cancellation, command);
             Assert.Equal(1, refused.ExitCode);
             Assert.Contains(text, refused.Error, StringComparison.Ordinal);
         }
@@ -134,7 +134,7 @@ public sealed class TlsTests : SnapshotTest
 
     private static async Task<Server> Filled()
     {
-        var etcd = await Server.Start(Product.Etcd, Stop);
+        var etcd = await Server.Start(Product.Etcd, Cancellation);
         for (var i = 0; i < 20; i++)
         {
             await Put(etcd, $"key/{i}", $"{i}");

@@ -10,7 +10,7 @@ public sealed class BackgroundCompactionTests
     private const int Files = 8;
 
     [Fact]
-    public void Files_are_rewritten_from_when_it_is_said()
+    public void Files_are_rewritten_once_rewriting_is_enabled()
     {
         using var place = new StorePlace(onDisk: true);
         var options = new RocksStoreOptions { Directory = place.StoreDirectory, CompactsImmediately = false };

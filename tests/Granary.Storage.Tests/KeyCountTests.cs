@@ -21,7 +21,7 @@ public sealed class KeyCountTests : IDisposable
 
     public KeyCountTests() => _log = new AppliedLog(_replica);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private static Gen<Change> Changes { get; } = Gen.Select(Gen.Int[0, 9], Gen.Int[0, Keys - 1], Gen.Int[1, 400], Gen.Int[1, 7]).Select((kind, from, length, stride) => kind switch
     {
@@ -63,7 +63,7 @@ public sealed class KeyCountTests : IDisposable
                 PutAll(log);
                 for (var i = 0; i < changes.Length; i++)
                 {
-                    log.Write(changes[i].Request, Stop);
+                    log.Write(changes[i].Request, Cancellation);
                     if (i % 3 == 0 && replica.HasBulkDeletions)
                     {
                         replica.CleanUpBulkDeletion(maxChanges: Keys);
@@ -82,28 +82,28 @@ public sealed class KeyCountTests : IDisposable
             iter: Tier.Count(quick: 12, full: 40));
 
     [Fact]
-    public void What_was_counted_once_is_not_looked_at_again_now_or_at_a_revision_before()
+    public void Counted_keys_are_not_scanned_again_at_this_or_an_earlier_revision()
     {
         PutAll(_log);
         Assert.InRange(Steps(new RangeRequest { Limit = 10 }), Keys / EntriesPerStep, int.MaxValue);
         Assert.InRange(Steps(new RangeRequest { Limit = 10 }), 1, 20);
         var before = _replica.State.Revision;
-        _log.Write(new Change(1000, 3000, 5, IsDelete: true).Request, Stop);
-        _log.Write(new Change(9000, 9400, 1, IsDelete: false).Request, Stop);
+        _log.Write(new Change(1000, 3000, 5, IsDelete: true).Request, Cancellation);
+        _log.Write(new Change(9000, 9400, 1, IsDelete: false).Request, Cancellation);
         Assert.InRange(Steps(new RangeRequest { Limit = 10 }), 1, 20);
         Assert.InRange(Steps(new RangeRequest { CountOnly = true, Revision = before }), 1, 20);
         Assert.InRange(Steps(new RangeRequest { CountOnly = true, Key = Key(100), RangeEnd = Key(7000) }), 1, 30);
     }
 
     [Fact]
-    public void A_part_that_grows_is_counted_anew_and_in_smaller_ones()
+    public void A_part_that_grows_is_counted_again_in_smaller_parts()
     {
         PutAll(_log);
         Steps(new RangeRequest { CountOnly = true });
         for (var round = 0; round < 5; round++)
         {
             var puts = Enumerable.Range(0, 1000).Select(i => new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"k04000/{round}/{i:D4}") } });
-            _log.Write(new TxnRequest { Success = { puts } }, Stop);
+            _log.Write(new TxnRequest { Success = { puts } }, Cancellation);
         }
 
         Assert.InRange(Steps(new RangeRequest { CountOnly = true }), 5000 / EntriesPerStep, int.MaxValue);
@@ -111,7 +111,7 @@ public sealed class KeyCountTests : IDisposable
     }
 
     [Fact]
-    public async Task Those_who_count_while_others_write_count_the_state_that_they_hold()
+    public async Task A_count_during_writes_reflects_the_state_of_its_view()
     {
         PutAll(_log);
         var done = false;
@@ -127,12 +127,12 @@ public sealed class KeyCountTests : IDisposable
                     MustCount(new RangeRequest { Key = Key(random.Next(Keys / 2)), RangeEnd = Key((Keys / 2) + random.Next(Keys / 2)), Limit = 1, Revision = revision }, view);
                 }
             },
-            Stop)).ToArray();
+            Cancellation)).ToArray();
         var writer = new Random(7);
         for (var commit = 0; commit < 500; commit++)
         {
             var from = writer.Next(Keys);
-            _log.Write(new Change(from, from + writer.Next(1, 60), 1, IsDelete: commit % 2 == 0).Request, Stop);
+            _log.Write(new Change(from, from + writer.Next(1, 60), 1, IsDelete: commit % 2 == 0).Request, Cancellation);
         }
 
         Volatile.Write(ref done, true);
@@ -147,10 +147,10 @@ public sealed class KeyCountTests : IDisposable
     {
         var whole = request.Clone();
         (whole.CountOnly, whole.Limit, whole.KeysOnly) = (false, 0, true);
-        Assert.Equal(RangeEvaluation.Run(whole, view, Stop).Kvs.Count, RangeEvaluation.Run(request, view, Stop).Count);
+        Assert.Equal(RangeEvaluation.Run(whole, view, Cancellation).Kvs.Count, RangeEvaluation.Run(request, view, Cancellation).Count);
     }
 
-    private static void PutAll(AppliedLog log) => log.Write(new Change(0, Keys, 1, IsDelete: false).Request, Stop);
+    private static void PutAll(AppliedLog log) => log.Write(new Change(0, Keys, 1, IsDelete: false).Request, Cancellation);
 
     /// <summary>Returns the number of steps that a range takes, over all keys by default, and checks its count.</summary>
     private int Steps(RangeRequest request)

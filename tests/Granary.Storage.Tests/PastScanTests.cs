@@ -12,7 +12,7 @@ namespace Granary.Storage.Tests;
 /// <summary>A scan of a past revision returns what was current then, whether or not the deletions since are in memory.</summary>
 public sealed class PastScanTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     // A size of 0 stands for a deletion. The large versions go to history, and the small ones stay in chains.
     [Fact]
@@ -34,7 +34,7 @@ public sealed class PastScanTests
 
                 void Apply((int Key, int Bytes) change)
                 {
-                    log.Write(new TxnRequest { Success = { Change(change.Key, change.Bytes) } }, Stop);
+                    log.Write(new TxnRequest { Success = { Change(change.Key, change.Bytes) } }, Cancellation);
                     using var view = replica.View();
                     expected[view.Revision] = Read(view, revision: 0);
                 }
@@ -48,7 +48,7 @@ public sealed class PastScanTests
         var log = new AppliedLog(replica);
         for (var round = 0; round < 4; round++)
         {
-            log.Write(new TxnRequest { Success = { Enumerable.Range(0, 100).Select(static key => Change(key, 2000)) } }, Stop);
+            log.Write(new TxnRequest { Success = { Enumerable.Range(0, 100).Select(static key => Change(key, 2000)) } }, Cancellation);
         }
 
         using var view = replica.View();
@@ -64,7 +64,7 @@ public sealed class PastScanTests
     public void A_large_page_is_recognized_from_its_first_values(int limit, bool isLarge)
     {
         using var replica = new Replica(new MemoryStore());
-        new AppliedLog(replica).Write(new TxnRequest { Success = { Enumerable.Range(0, 100).Select(key => Change(key, 4000)) } }, Stop);
+        new AppliedLog(replica).Write(new TxnRequest { Success = { Enumerable.Range(0, 100).Select(key => Change(key, 4000)) } }, Cancellation);
         using var view = replica.View();
         using var evaluation = new RangeEvaluation(new RangeRequest(All(revision: 0)) { Limit = limit }, view);
         Assert.Equal((!isLarge, isLarge), (evaluation.Step(maxEntries: 256), evaluation.LargePageBytes > 0));
@@ -79,5 +79,5 @@ public sealed class PastScanTests
     private static RangeRequest All(long revision) =>
         new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0), Revision = revision };
 
-    private static RangeResponse Read(ReplicaView view, long revision) => RangeEvaluation.Run(All(revision), view, Stop);
+    private static RangeResponse Read(ReplicaView view, long revision) => RangeEvaluation.Run(All(revision), view, Cancellation);
 }

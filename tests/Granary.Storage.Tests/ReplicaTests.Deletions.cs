@@ -8,7 +8,7 @@ namespace Granary.Storage.Tests;
 public abstract partial class ReplicaTests
 {
     [Fact]
-    public void A_large_deletion_is_seen_whole_at_once_and_leaves_the_store_little_by_little()
+    public void A_bulk_deletion_is_visible_atomically_and_is_cleaned_up_in_steps()
     {
         using var place = new StorePlace(onDisk);
         using var replica = new Replica(place.Open());
@@ -34,7 +34,7 @@ public abstract partial class ReplicaTests
     }
 
     [Fact]
-    public async Task A_deletion_waits_for_those_who_wait_for_a_state_without_any_and_nobody_waits_for_what_stays()
+    public async Task A_bulk_deletion_waits_for_callers_that_need_a_state_without_one_and_no_caller_waits_for_a_blocked_one()
     {
         using var place = new StorePlace(onDisk);
         using var replica = new Replica(place.Open());
@@ -42,7 +42,7 @@ public abstract partial class ReplicaTests
         PutAndDelete(history);
         Assert.True(replica.HasBulkDeletions);
         Assert.True(replica.WaitForSpace().IsCompleted);
-        var settled = replica.SettledView(Stop).AsTask();
+        var settled = replica.SettledView(Cancellation).AsTask();
         var room = replica.WaitForSpace();
         Assert.False(room.IsCompleted);
         while (replica.HasBulkDeletions)
@@ -50,28 +50,28 @@ public abstract partial class ReplicaTests
             CleanUpBulkDeletion(replica, 1);
         }
 
-        (await settled.WaitAsync(TimeSpan.FromSeconds(60), Stop)).Dispose();
-        await room.WaitAsync(TimeSpan.FromSeconds(60), Stop);
+        (await settled.WaitAsync(TimeSpan.FromSeconds(60), Cancellation)).Dispose();
+        await room.WaitAsync(TimeSpan.FromSeconds(60), Cancellation);
 
         PutAndDelete(history);
         Assert.True(replica.HasBulkDeletions);
-        settled = replica.SettledView(Stop).AsTask();
+        settled = replica.SettledView(Cancellation).AsTask();
         room = replica.WaitForSpace();
         replica.StopBulkDeletions(new InvalidOperationException("the log has failed"));
-        await Assert.ThrowsAsync<InvalidOperationException>(() => settled.WaitAsync(TimeSpan.FromSeconds(60), Stop));
-        await Assert.ThrowsAsync<InvalidOperationException>(() => replica.SettledView(Stop).AsTask());
-        await room.WaitAsync(TimeSpan.FromSeconds(60), Stop);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => settled.WaitAsync(TimeSpan.FromSeconds(60), Cancellation));
+        await Assert.ThrowsAsync<InvalidOperationException>(() => replica.SettledView(Cancellation).AsTask());
+        await room.WaitAsync(TimeSpan.FromSeconds(60), Cancellation);
         Assert.True(replica.WaitForSpace().IsCompleted);
     }
 
     [Fact]
-    public async Task Who_waits_for_a_state_without_large_deletions_gets_one_though_there_is_always_a_next()
+    public async Task A_caller_gets_a_state_without_bulk_deletions_although_more_keep_arriving()
     {
         using var place = new StorePlace(onDisk);
         using var replica = new Replica(place.Open());
         var history = new History(replica, listedDeletions: 0);
         PutAndDelete(history);
-        var settled = replica.SettledView(Stop).AsTask();
+        var settled = replica.SettledView(Cancellation).AsTask();
         using var leaving = new CancellationTokenSource();
         var left = replica.SettledView(leaving.Token).AsTask();
         await leaving.CancelAsync();
@@ -80,7 +80,7 @@ public abstract partial class ReplicaTests
         // The first deletion is not removed from the store before the next one arrives.
         Assert.False(settled.IsCompleted);
         PutAndDelete(history);
-        var view = await settled.WaitAsync(TimeSpan.FromSeconds(60), Stop);
+        var view = await settled.WaitAsync(TimeSpan.FromSeconds(60), Cancellation);
         Assert.True(replica.HasBulkDeletions);
         Assert.True(view.Revision < history.Model.Revision);
         Assert.Empty(view.State.BulkDeletions);
@@ -92,7 +92,7 @@ public abstract partial class ReplicaTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void What_a_deletion_takes_out_after_it_was_compacted_leaves_history_only_for_those_who_are_owed_it(bool owed)
+    public void The_cleanup_of_a_compacted_deletion_keeps_history_only_while_it_is_pinned(bool owed)
     {
         using var place = new StorePlace(onDisk);
         using var replica = new Replica(place.Open()) { HasSpaceForHistory = () => false };
@@ -113,7 +113,7 @@ public abstract partial class ReplicaTests
     }
 
     [Fact]
-    public void Without_room_for_history_more_and_more_deletions_wait_and_nothing_waits_for_them()
+    public void Without_space_for_history_deletions_accumulate_and_block_nothing()
     {
         using var place = new StorePlace(onDisk);
         using var replica = new Replica(place.Open()) { HasSpaceForHistory = () => false };

@@ -44,7 +44,7 @@ public abstract partial class ReplicaTests
 
                 replica.Refresh();
                 history.MustReadAlike(replica, ranges);
-                Assert.Empty(ReplicaCheck.Run(replica.Store, null, Stop).Findings);
+                Assert.Empty(ReplicaCheck.Run(replica.Store, null, Cancellation).Findings);
 
                 void WriteAndCompact(Range part)
                 {
@@ -64,7 +64,7 @@ public abstract partial class ReplicaTests
                 string ReadAll()
                 {
                     using var view = replica.View();
-                    return RangeEvaluation.Run(Everything(), view, Stop).ToString();
+                    return RangeEvaluation.Run(Everything(), view, Cancellation).ToString();
                 }
             },
             iter: Iterations / 2,

@@ -35,7 +35,7 @@ public abstract partial class ReplicaTests
                     if (i == scanAt)
                     {
                         Assert.Null(replica.Sizes.RetainedBytes);
-                        replica.Sizes.Scan(Stop);
+                        replica.Sizes.Scan(Cancellation);
                     }
 
                     CleanUpBulkDeletion(replica, 1);
@@ -43,7 +43,7 @@ public abstract partial class ReplicaTests
 
                 ApplyAllDeferred(replica);
                 Assert.Equal(SizeOf(history.Model), replica.Sizes.RetainedBytes);
-                replica.Sizes.Scan(Stop);
+                replica.Sizes.Scan(Cancellation);
                 Assert.Equal(SizeOf(history.Model), replica.Sizes.RetainedBytes);
             }, iter: Iterations, threads: 2);
     }
@@ -54,12 +54,12 @@ public abstract partial class ReplicaTests
         using var place = new StorePlace(onDisk);
         using var replica = new Replica(place.Open());
         new History(replica).Write(Put("a", "1"));
-        replica.Sizes.Scan(Stop);
+        replica.Sizes.Scan(Cancellation);
 
         replica.Replace(static store => ReplicaCopy.Fill(store, []));
 
         Assert.Null(replica.Sizes.RetainedBytes);
-        replica.Sizes.Scan(Stop);
+        replica.Sizes.Scan(Cancellation);
         Assert.Equal(0, replica.Sizes.RetainedBytes);
     }
 
@@ -68,7 +68,7 @@ public abstract partial class ReplicaTests
     {
         using var place = new StorePlace(onDisk);
         using var replica = new Replica(place.Open());
-        replica.Sizes.Scan(Stop);
+        replica.Sizes.Scan(Cancellation);
         var history = new History(replica, listedDeletions: 0);
         history.Write(Put("a", "1"));
         history.Write(Put("b", "2"));

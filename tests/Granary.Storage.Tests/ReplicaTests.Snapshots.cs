@@ -22,7 +22,7 @@ public abstract partial class ReplicaTests
 
     private static readonly SnapshotMember Member = new(0xabc, "one", ["http://localhost:2380"], ["http://localhost:2379"]);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public void A_restored_snapshot_of_a_random_history_reads_and_is_watched_as_the_original() =>
@@ -40,7 +40,7 @@ public abstract partial class ReplicaTests
                     using (var store = restoredPlace.Open())
                     {
                         using var snapshot = SnapshotFile.Open(file);
-                        var counts = SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Stop);
+                        var counts = SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Cancellation);
                         Assert.Equal((replica.State.Revision, replica.State.CompactedRevision, 0), (counts.Revision, counts.CompactedRevision, counts.Gaps));
                         if (!onDisk)
                         {
@@ -69,7 +69,7 @@ public abstract partial class ReplicaTests
                 var store = place.Open();
                 using var replica = new Replica(store);
                 RandomHistory(replica, writes, compactions, eventsPerStep: 1000);
-                var sound = ReplicaCheck.Run(store, null, Stop);
+                var sound = ReplicaCheck.Run(store, null, Cancellation);
                 Assert.True(sound.Found == 0, string.Join('\n', sound.Findings));
 
                 var entries = MeaningfulEntries(store, replica.State.CompactedRevision);
@@ -93,7 +93,7 @@ public abstract partial class ReplicaTests
                     store.Write(batch);
                 }
 
-                var check = ReplicaCheck.Run(store, null, Stop);
+                var check = ReplicaCheck.Run(store, null, Cancellation);
                 Assert.True(check.Found > 0, $"{family} {Convert.ToHexString(key)} was {(puts ? "copied" : "removed")} unseen");
                 Assert.NotEmpty(check.Findings);
             }, iter: Iterations);
@@ -120,11 +120,11 @@ public abstract partial class ReplicaTests
         using var store = restoredPlace.Open();
         using (var snapshot = SnapshotFile.Open(file))
         {
-            Assert.Equal(0, SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Stop).Leases);
+            Assert.Equal(0, SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Cancellation).Leases);
         }
 
         File.Delete(file);
-        var check = ReplicaCheck.Run(store, null, Stop);
+        var check = ReplicaCheck.Run(store, null, Cancellation);
         Assert.True(check.Found == 0, string.Join('\n', check.Findings));
         using var restored = new Replica(store);
         using var view = restored.View();
@@ -148,7 +148,7 @@ public abstract partial class ReplicaTests
         using var store = restoredPlace.Open();
         using (var snapshot = SnapshotFile.Open(file))
         {
-            Assert.Equal(3, SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Stop).Alarms);
+            Assert.Equal(3, SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Cancellation).Alarms);
         }
 
         File.Delete(file);
@@ -157,7 +157,7 @@ public abstract partial class ReplicaTests
     }
 
     [Fact]
-    public void Pairs_that_are_read_in_parts_come_out_as_if_read_in_one()
+    public void Key_values_that_are_read_in_parts_equal_those_of_one_read()
     {
         using var place = new StorePlace(onDisk);
         var store = place.Open();
@@ -194,7 +194,7 @@ public abstract partial class ReplicaTests
         using var store = restoredPlace.Open();
         using (var snapshot = SnapshotFile.Open(file))
         {
-            Assert.Throws<OperationCanceledException>(() => SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, _ => throw new OperationCanceledException(), Stop));
+            Assert.Throws<OperationCanceledException>(() => SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, _ => throw new OperationCanceledException(), Cancellation));
         }
 
         File.Delete(file);
@@ -215,12 +215,12 @@ public abstract partial class ReplicaTests
                     var at = place % bytes.Length;
                     bytes[at] ^= change;
                     File.WriteAllBytes(file, bytes);
-                    Assert.Throws<SnapshotRefusedException>(() => SnapshotFile.VerifyHash(file, null, Stop));
+                    Assert.Throws<SnapshotRefusedException>(() => SnapshotFile.VerifyHash(file, null, Cancellation));
                     RestoreOrRefuse(file);
                     bytes[at] ^= change;
 
                     File.WriteAllBytes(file, bytes.AsSpan(0, at));
-                    Assert.Throws<SnapshotRefusedException>(() => SnapshotFile.VerifyHash(file, null, Stop));
+                    Assert.Throws<SnapshotRefusedException>(() => SnapshotFile.VerifyHash(file, null, Cancellation));
                     RestoreOrRefuse(file);
                 }
 
@@ -246,7 +246,7 @@ public abstract partial class ReplicaTests
         using (var store = new Stores.Memory.MemoryStore())
         {
             Assert.Contains(reason, Assert.Throws<Snapshots.Bolt.BoltDamagedException>(
-                () => SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Stop)).Message, StringComparison.Ordinal);
+                () => SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Cancellation)).Message, StringComparison.Ordinal);
         }
 
         File.Delete(file);
@@ -261,14 +261,14 @@ public abstract partial class ReplicaTests
         using (var snapshot = SnapshotFile.Open(file))
         using (var store = new Stores.Memory.MemoryStore())
         {
-            Assert.Throws<SnapshotRefusedException>(() => SnapshotLoad.Run(snapshot, store, bump: long.MaxValue - 2, authOff: false, null, Stop));
+            Assert.Throws<SnapshotRefusedException>(() => SnapshotLoad.Run(snapshot, store, bump: long.MaxValue - 2, authOff: false, null, Cancellation));
         }
 
         File.Delete(file);
     }
 
     [Fact]
-    public void A_snapshot_for_which_room_ends_late_keeps_none_of_its_files()
+    public void A_snapshot_that_runs_out_of_disk_space_late_keeps_none_of_its_files()
     {
         using var replica = new Replica(new Stores.Memory.MemoryStore());
         var history = new History(replica);
@@ -292,7 +292,7 @@ public abstract partial class ReplicaTests
         SnapshotExport Gather(int room)
         {
             using var view = replica.View();
-            return SnapshotExport.Gather(view, Member, new TemporarySpace(directory, () => Interlocked.Increment(ref asked) <= room), Little, Stop).GetAwaiter().GetResult();
+            return SnapshotExport.Gather(view, Member, new TemporarySpace(directory, () => Interlocked.Increment(ref asked) <= room), Little, Cancellation).GetAwaiter().GetResult();
         }
     }
 
@@ -302,7 +302,7 @@ public abstract partial class ReplicaTests
         {
             using var snapshot = SnapshotFile.Open(file);
             using var store = new Stores.Memory.MemoryStore();
-            SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Stop);
+            SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Cancellation);
             using var replica = new Replica(store);
         }
         catch (Exception exception) when (exception is Snapshots.Bolt.BoltDamagedException or SnapshotRefusedException)
@@ -337,7 +337,7 @@ public abstract partial class ReplicaTests
     {
         var path = Path.Combine(Path.GetTempPath(), $"granary-export-{Guid.NewGuid():N}.db");
         using var view = replica.View();
-        using var export = SnapshotExport.Gather(view, Member, new TemporarySpace(Path.GetTempPath()), memory, Stop).GetAwaiter().GetResult();
+        using var export = SnapshotExport.Gather(view, Member, new TemporarySpace(Path.GetTempPath()), memory, Cancellation).GetAwaiter().GetResult();
         using var file = File.Create(path);
         using var hash = System.Security.Cryptography.IncrementalHash.CreateHash(System.Security.Cryptography.HashAlgorithmName.SHA256);
         var buffer = Array.Empty<byte>();
@@ -354,7 +354,7 @@ public abstract partial class ReplicaTests
 
     private static void MustBeAlike(Replica original, IStore store, RangeRequest[] ranges, long lastRevision)
     {
-        var check = ReplicaCheck.Run(store, null, Stop);
+        var check = ReplicaCheck.Run(store, null, Cancellation);
         Assert.True(check.Found == 0, string.Join('\n', check.Findings));
         using var restored = new Replica(store);
         using var expected = original.View();
@@ -365,7 +365,7 @@ public abstract partial class ReplicaTests
             for (var revision = -1; revision <= lastRevision + 1; revision++)
             {
                 range.Revision = revision;
-                Assert.Equal(Outcome.Of(() => RangeEvaluation.Run(range, expected, Stop)), Outcome.Of(() => RangeEvaluation.Run(range, actual, Stop)));
+                Assert.Equal(Outcome.Of(() => RangeEvaluation.Run(range, expected, Cancellation)), Outcome.Of(() => RangeEvaluation.Run(range, actual, Cancellation)));
             }
         }
 

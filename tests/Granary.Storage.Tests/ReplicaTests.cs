@@ -21,7 +21,7 @@ public abstract partial class ReplicaTests(bool onDisk)
     protected static Gen<int> ListedDeletions { get; } = Gen.OneOf(Gen.Const(0), Gen.Const(1), Gen.Const(int.MaxValue));
 
     [Fact]
-    public void Random_histories_read_as_the_model_says_at_every_revision_while_compaction_goes_on() =>
+    public void Random_histories_match_the_model_at_every_revision_during_a_compaction() =>
         Gen.Select(
             RandomRequests.Write.Array[1, 40], RandomRequests.Range.Array[8], Gen.Long[0, 30].Array[40], Gen.Int[1, 5], ListedDeletions)
         .Seeded().Sample(
@@ -48,7 +48,7 @@ public abstract partial class ReplicaTests(bool onDisk)
                 }
 
                 history.MustReadAlike(ranges);
-                Assert.Empty(ReplicaCheck.Run(replica.Store, null, Stop).Findings);
+                Assert.Empty(ReplicaCheck.Run(replica.Store, null, Cancellation).Findings);
                 ApplyAllDeferred(replica);
                 while (!compaction.Step())
                 {
@@ -138,7 +138,7 @@ public abstract partial class ReplicaTests(bool onDisk)
                 {
                     history.MustReadAlike([Everything()]);
                     history.MustTellEventsAlike();
-                    Assert.Empty(ReplicaCheck.Run(replica.Store, null, Stop).Findings);
+                    Assert.Empty(ReplicaCheck.Run(replica.Store, null, Cancellation).Findings);
                 }
             }, iter: Iterations / 10, threads: 2);
 
@@ -242,7 +242,7 @@ public abstract partial class ReplicaTests(bool onDisk)
     }
 
     [Fact]
-    public void Etcd_own_find_a_put_behind_a_delete_of_its_key_at_one_revision_survives_a_compaction_at_that_revision()
+    public void A_put_after_a_deletion_of_its_key_at_one_revision_survives_a_compaction_at_that_revision()
     {
         // etcd keys its entries by revision alone, and loses the put's record. Granary keys the latest and history entries by (key, mod
         // revision), and a compaction removes only versions superseded by an event up to it, never the last entry.

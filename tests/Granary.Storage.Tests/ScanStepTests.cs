@@ -23,26 +23,26 @@ public sealed class ScanStepTests : IDisposable
 
     public ScanStepTests() => _log = new AppliedLog(_replica);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Over_pairs_that_are_deleted_and_have_not_left_the_store()
+    public void Over_key_values_that_are_deleted_and_not_yet_cleaned_up()
     {
         PutAll();
-        _log.Write(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") }, Stop);
+        _log.Write(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") }, Cancellation);
         Assert.True(_replica.HasBulkDeletions);
         MustYield(0, 0);
     }
 
     [Fact]
-    public void Over_pairs_that_are_newer_than_the_revision()
+    public void Over_key_values_that_are_newer_than_the_revision()
     {
         PutAll();
         MustYield(1, 0);
     }
 
     [Fact]
-    public void Over_pairs_that_were_put_and_superseded_behind_the_revision()
+    public void Over_key_values_that_were_put_and_superseded_after_the_revision()
     {
         PutAll();
         PutAll();
@@ -52,10 +52,10 @@ public sealed class ScanStepTests : IDisposable
     [Theory]
     [InlineData(1, false)]
     [InlineData(20_000, true)]
-    public void Over_pairs_that_were_deleted_before_the_revision_unless_little_has_changed_since(int changes, bool areAllLookedAt)
+    public void Over_key_values_that_were_deleted_before_the_revision_unless_little_has_changed_since(int changes, bool areAllLookedAt)
     {
         PutAll();
-        _log.Write(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") }, Stop);
+        _log.Write(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") }, Cancellation);
         while (_replica.HasBulkDeletions)
         {
             _replica.CleanUpBulkDeletion();
@@ -101,7 +101,7 @@ public sealed class ScanStepTests : IDisposable
         foreach (var numbers in Enumerable.Range(0, count).Chunk(1000))
         {
             var puts = numbers.Select(i => new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i:D5}") } });
-            _log.Write(new TxnRequest { Success = { puts } }, Stop);
+            _log.Write(new TxnRequest { Success = { puts } }, Cancellation);
         }
     }
 }

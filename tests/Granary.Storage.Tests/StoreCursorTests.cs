@@ -14,10 +14,10 @@ public sealed class StoreCursorTests
     private const int Keys = 100_000;
     private const int EntriesPerPause = 32;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void A_seek_over_very_many_deleted_keys_pauses_and_then_goes_on()
+    public void A_seek_over_very_many_deleted_keys_pauses_and_resumes()
     {
         using var place = new StorePlace(onDisk: true);
         using var store = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
@@ -32,7 +32,7 @@ public sealed class StoreCursorTests
             Assert.Throws<OperationCanceledException>(() => cursor.MoveOn(left.Token));
         }
 
-        Assert.True(cursor.MoveOn(Stop));
+        Assert.True(cursor.MoveOn(Cancellation));
         Assert.Equal("last", Encoding.ASCII.GetString(cursor.Key));
         Assert.Equal(CursorMove.Paused, cursor.TrySeek(Key(10)));
         Assert.True(cursor.MoveNext());
@@ -179,13 +179,13 @@ public sealed class StoreCursorTests
             }
             else if (isOnEntry)
             {
-                Same(cursor.MoveOn(Stop), model.MoveNext());
+                Same(cursor.MoveOn(Cancellation), model.MoveNext());
             }
         }
 
         while (isOnEntry)
         {
-            Same(cursor.MoveOn(Stop), model.MoveNext());
+            Same(cursor.MoveOn(Cancellation), model.MoveNext());
         }
 
         void Same(bool found, bool isExpected)

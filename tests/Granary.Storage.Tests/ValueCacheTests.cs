@@ -31,7 +31,7 @@ public sealed class ValueCacheTests
     }
 
     [Fact]
-    public async Task A_snapshot_is_of_one_write_for_readers_beside_the_writer()
+    public async Task Concurrent_readers_get_the_snapshot_of_exactly_one_write()
     {
         using var place = new StorePlace(onDisk: true);
         using var store = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ValueCacheBytes = CacheBytes });

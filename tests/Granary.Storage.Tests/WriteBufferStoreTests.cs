@@ -25,7 +25,7 @@ public sealed class WriteBufferStoreTests
            select (byte[])[.. head, .. tail],
     ];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public void Every_snapshot_reads_and_scans_as_that_of_a_store_in_memory()
@@ -40,7 +40,7 @@ public sealed class WriteBufferStoreTests
     }
 
     [Fact]
-    public async Task Readers_beside_writers_see_whole_batches_and_all_that_was_written_before()
+    public async Task Concurrent_readers_see_whole_batches_and_all_earlier_writes()
     {
         const int Writes = 20_000;
         using var place = new StorePlace(onDisk: true);
@@ -57,7 +57,7 @@ public sealed class WriteBufferStoreTests
             }
         })).ToArray();
         var writing = Task.WhenAll(writers);
-        await Task.WhenAll(writing, Task.Run(() => Read(0), Stop), Task.Run(() => Read(1), Stop)).WaitAsync(Deadline * 3, Stop);
+        await Task.WhenAll(writing, Task.Run(() => Read(0), Cancellation), Task.Run(() => Read(1), Cancellation)).WaitAsync(Deadline * 3, Cancellation);
 
         void Read(int writer)
         {
@@ -83,7 +83,7 @@ public sealed class WriteBufferStoreTests
     }
 
     [Fact]
-    public void A_cursor_goes_on_when_its_snapshot_is_gone_and_tables_are_used_again()
+    public void A_cursor_continues_after_its_snapshot_is_disposed_and_its_tables_are_reused()
     {
         using var place = new StorePlace(onDisk: true);
         using var store = Open(place, SmallTableBytes);
@@ -122,7 +122,7 @@ public sealed class WriteBufferStoreTests
     }
 
     [Fact]
-    public void What_is_in_a_table_counts_as_size_and_is_in_the_files_after_a_flush()
+    public void The_content_of_a_table_counts_as_size_and_is_in_the_files_after_a_flush()
     {
         using var place = new StorePlace(onDisk: true);
         using var store = Open(place, 4 << 20);
@@ -137,7 +137,7 @@ public sealed class WriteBufferStoreTests
     }
 
     [Fact]
-    public void When_RocksDB_takes_nothing_writers_are_told_and_what_was_written_can_still_be_read()
+    public void When_RocksDB_rejects_writes_the_writers_fail_and_earlier_data_stays_readable()
     {
         using var place = new StorePlace(onDisk: true);
         Open(place, SmallTableBytes).Dispose();
@@ -197,7 +197,7 @@ public sealed class WriteBufferStoreTests
     }
 
     [Fact]
-    public async Task A_drain_is_told_whoever_made_it()
+    public async Task A_drain_by_a_flush_is_reported_too()
     {
         using var place = new StorePlace(onDisk: true);
         using var store = Open(place, SmallTableBytes);
@@ -205,7 +205,7 @@ public sealed class WriteBufferStoreTests
         store.OnDrained = () => told.TrySetResult();
         Put(store, 0, 1);
         store.Flush();
-        await told.Task.WaitAsync(Deadline, Stop);
+        await told.Task.WaitAsync(Deadline, Cancellation);
     }
 
     /// <summary>After its batch, a step takes a snapshot (s), lets RocksDB catch up (c), or releases the oldest snapshot (x).</summary>

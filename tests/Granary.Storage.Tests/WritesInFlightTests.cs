@@ -18,7 +18,7 @@ public sealed class WritesInFlightTests : IDisposable
 
     public WritesInFlightTests() => StartTerm(1);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => _replica.Dispose();
 
@@ -41,7 +41,7 @@ public sealed class WritesInFlightTests : IDisposable
                 if (outcome == WriteOutcome.Applied)
                 {
                     Assert.True(applied.View.CompactedRevision < applied.Revision);
-                    Assert.Equal(response, applied.Replay().Txn(request, Stop));
+                    Assert.Equal(response, applied.Replay().Txn(request, Cancellation));
                     rebuilt++;
                 }
 
@@ -95,7 +95,7 @@ public sealed class WritesInFlightTests : IDisposable
     {
         using var view = _replica.View();
         var batch = new BatchEvaluation(view);
-        var responses = writes.ConvertAll(one => (TxnResponse)batch.Write(one.Request, Caller.Server with { Origin = one.Origin }, Stop));
+        var responses = writes.ConvertAll(one => (TxnResponse)batch.Write(one.Request, Caller.Server with { Origin = one.Origin }, Cancellation));
         Apply(new OriginsRecord(batch.Origins ?? [], new CommitsRecord(batch.FirstRevision, batch.Commits, batch.LeaseChanges)));
         return responses;
     }

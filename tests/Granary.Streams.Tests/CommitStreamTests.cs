@@ -23,7 +23,7 @@ public sealed class CommitStreamTests : IAsyncLifetime
 
     public CommitStreamTests() => _log = new AppliedLog(_replica);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private IGrainFactory Grains => _cluster!.Client;
 
@@ -144,7 +144,7 @@ public sealed class CommitStreamTests : IAsyncLifetime
         var audit = Grains.GetGrain<IAuditGrain>("a");
         await audit.Follow(49);
         Put("k");
-        await Eventually.Holds("the cache miss is reported", async () => (await audit.Errors()).Count > 0, Generous, Stop);
+        await Eventually.Holds("the cache miss is reported", async () => (await audit.Errors()).Count > 0, Generous, Cancellation);
         Assert.Contains(nameof(QueueCacheMissException), await audit.Errors());
         await Eventually.Holds(
             "delivery continues",
@@ -154,7 +154,7 @@ public sealed class CommitStreamTests : IAsyncLifetime
                 return (await audit.Entries()).Exists(note => note.EndsWith("later", StringComparison.Ordinal));
             },
             Generous,
-            Stop);
+            Cancellation);
     }
 
     [Fact]
@@ -175,7 +175,7 @@ public sealed class CommitStreamTests : IAsyncLifetime
         });
 
         // Orleans decides when the agent picks up the subscription. Earlier puts may be missed, but no later one.
-        await Eventually.Holds("a hundred commits have arrived", () => Task.FromResult(PutAndCount() >= 100), Generous, Stop);
+        await Eventually.Holds("a hundred commits have arrived", () => Task.FromResult(PutAndCount() >= 100), Generous, Cancellation);
         await subscription.UnsubscribeAsync();
         lock (received)
         {
@@ -194,7 +194,7 @@ public sealed class CommitStreamTests : IAsyncLifetime
     }
 
     private static Task WaitForEntries(IAuditGrain audit, int count) =>
-        Eventually.Holds($"{count} changes are recorded", async () => (await audit.Entries()).Count >= count, Generous, Stop);
+        Eventually.Holds($"{count} changes are recorded", async () => (await audit.Entries()).Count >= count, Generous, Cancellation);
 
-    private void Put(string key) => _log.Write(new PutRequest { Key = ByteString.CopyFromUtf8(key) }, Stop);
+    private void Put(string key) => _log.Write(new PutRequest { Key = ByteString.CopyFromUtf8(key) }, Cancellation);
 }

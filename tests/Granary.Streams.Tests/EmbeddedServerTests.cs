@@ -9,7 +9,7 @@ namespace Granary.Streams.Tests;
 
 public sealed class EmbeddedServerTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task The_span_of_a_handler_links_to_the_commit_in_the_trace_of_the_write()
@@ -36,7 +36,7 @@ public sealed class EmbeddedServerTests
 
         using (new Activity("request").SetParentId(trace, ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded).Start())
         {
-            await host.Services.GetRequiredService<IGranaryClient>().PutAsync("jobs/implicit", "", cancellationToken: Stop);
+            await host.Services.GetRequiredService<IGranaryClient>().PutAsync("jobs/implicit", "", cancellationToken: Cancellation);
         }
 
         await script.Recorder.Receives("jobs/implicit", "jobs/implicit");
@@ -69,7 +69,7 @@ public sealed class EmbeddedServerTests
                 directory.FullName);
             foreach (var key in keys)
             {
-                await host.Services.GetRequiredService<IGranaryClient>().PutAsync(key, "", cancellationToken: Stop);
+                await host.Services.GetRequiredService<IGranaryClient>().PutAsync(key, "", cancellationToken: Cancellation);
                 await Recorder.Until(key, () => script.Recorder.Entries.Contains(key));
             }
         }
@@ -92,6 +92,6 @@ public sealed class EmbeddedServerTests
             ["advertise-client-urls"] = address,
             ["log-level"] = "error",
         };
-        return GranaryHost.StartAsync(settings, configure, Stop);
+        return GranaryHost.StartAsync(settings, configure, Cancellation);
     }
 }

@@ -7,7 +7,7 @@ public sealed class InterruptedMigrationTests(ObservedMigration observed) : ICla
 {
     private const string Copying = "Migration: copying the store.";
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_crash_at_any_step_is_recovered()
@@ -48,7 +48,7 @@ public sealed class InterruptedMigrationTests(ObservedMigration observed) : ICla
         Directory.CreateDirectory(image.Migration.Store);
         var before = DataCopy.Fingerprint(image.Migration.Work);
 
-        var refusal = Assert.Throws<MigrationException>(() => new MigrationObserver(static _ => { }).Run(image, Stop));
+        var refusal = Assert.Throws<MigrationException>(() => new MigrationObserver(static _ => { }).Run(image, Cancellation));
 
         Assert.Contains(Path.Combine(image.Migration.Work, "old"), refusal.Message, StringComparison.Ordinal);
         Assert.Equal(before, DataCopy.Fingerprint(image.Migration.Work));
@@ -95,18 +95,18 @@ public sealed class InterruptedMigrationTests(ObservedMigration observed) : ICla
             $"the server logs \"{report}\"",
             () => Task.FromResult(server.HasExited || server.Lines.Any(line => line.Contains(report, StringComparison.Ordinal))),
             TimeSpan.FromMinutes(3),
-            Stop);
+            Cancellation);
         Assert.False(server.HasExited, string.Join('\n', server.Lines));
         if (isTerminated)
         {
-            Assert.Equal(0, await server.Stop(Stop));
+            Assert.Equal(0, await server.Stop(Cancellation));
             Assert.Equal("store", data.Layout);
         }
 
-        await server.Kill(Stop);
+        await server.Kill(Cancellation);
 
-        await using var host = await data.StartHost(Stop);
-        var content = await new Content(host.Calls, Stop).ReadData();
+        await using var host = await data.StartHost(Cancellation);
+        var content = await new Content(host.Calls, Cancellation).ReadData();
         Assert.Equal(DataCopy.Format1Killed.ExpectedContent().Take(content.Count), content);
     }
 
@@ -119,7 +119,7 @@ public sealed class InterruptedMigrationTests(ObservedMigration observed) : ICla
         var before = DataCopy.Fingerprint(data.Migration.Store);
 
         disk.Fill(leaving: 120 << 20);
-        var refusal = Assert.Throws<MigrationException>(() => new MigrationObserver(Assert.Fail).Run(data, Stop));
+        var refusal = Assert.Throws<MigrationException>(() => new MigrationObserver(Assert.Fail).Run(data, Cancellation));
         Assert.Matches(@"needs 1\d\d MiB of free disk space, but 120 MiB are free\. Nothing was changed\. Free more space", refusal.Message);
 
         disk.Free();
@@ -130,7 +130,7 @@ public sealed class InterruptedMigrationTests(ObservedMigration observed) : ICla
                 disk.Fill(leaving: 0);
             }
         });
-        Assert.Contains("the disk filled up", Assert.Throws<MigrationException>(() => filling.Run(data, Stop)).Message, StringComparison.Ordinal);
+        Assert.Contains("the disk filled up", Assert.Throws<MigrationException>(() => filling.Run(data, Cancellation)).Message, StringComparison.Ordinal);
         Assert.Equal("store", data.Layout);
         Assert.Equal(before, DataCopy.Fingerprint(data.Migration.Store));
 
@@ -142,7 +142,7 @@ public sealed class InterruptedMigrationTests(ObservedMigration observed) : ICla
     {
         if (DataMigration.IsRequired(data.Migration))
         {
-            new MigrationObserver(static _ => { }).Run(data, Stop);
+            new MigrationObserver(static _ => { }).Run(data, Cancellation);
         }
 
         Assert.False(Directory.Exists(data.Migration.Work));

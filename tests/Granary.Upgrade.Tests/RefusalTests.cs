@@ -12,7 +12,7 @@ public sealed class RefusalTests
 {
     private const string Newer = "was written by a newer release";
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private static Fixture Current => Fixture.All.Last(static fixture => fixture is { Format: StoreFormat.Current, Name: Fixture.Stopped });
 
@@ -79,8 +79,8 @@ public sealed class RefusalTests
         File.Move(Path.Combine(data.Root, "lock"), Path.Combine(data.Root, "lock-2"));
         var before = DataCopy.Fingerprint(data.Root);
 
-        var (exitCode, said) = await data.Server.StartExpectingRefusal(Stop);
-        var check = await Tool.Granary(Stop, "check", data.Root);
+        var (exitCode, said) = await data.Server.StartExpectingRefusal(Cancellation);
+        var check = await Tool.Granary(Cancellation, "check", data.Root);
 
         Assert.Equal((1, 1), (exitCode, check.ExitCode));
         Assert.All([said, check.Error], static message => Assert.Contains($"{Newer} of Granary: it has store format", message, StringComparison.Ordinal));
@@ -93,7 +93,7 @@ public sealed class RefusalTests
         await using var data = DataCopy.Of(DataCopy.Format1Killed);
         var before = DataCopy.Fingerprint(data.Root);
 
-        var check = await Tool.Granary(Stop, "check", data.Root);
+        var check = await Tool.Granary(Cancellation, "check", data.Root);
 
         Assert.Equal(1, check.ExitCode);
         Assert.Contains(
@@ -109,7 +109,7 @@ public sealed class RefusalTests
         Directory.Move(data.Migration.Store, elsewhere);
         Directory.CreateSymbolicLink(data.Migration.Store, elsewhere);
 
-        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => data.StartHost(Stop));
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => data.StartHost(Cancellation));
 
         Assert.Contains("symbolic link", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(1, StoredState.Of(data.Root).Format);
@@ -124,7 +124,7 @@ public sealed class RefusalTests
         using var disk = SmallDisk.Over(Directory.CreateDirectory(data.Migration.Store).FullName, mebibytes: 64);
         Array.ForEach(Directory.GetFiles(elsewhere), file => File.Copy(file, Path.Combine(data.Migration.Store, Path.GetFileName(file))));
 
-        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => data.StartHost(Stop));
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => data.StartHost(Cancellation));
 
         Assert.Contains("mount point", refusal.Message, StringComparison.Ordinal);
         Assert.Equal("store", data.Layout);
@@ -146,14 +146,14 @@ public sealed class RefusalTests
     public async Task Other_files_in_the_migration_directory_are_not_deleted()
     {
         await using var data = DataCopy.Of(Current);
-        await File.WriteAllTextAsync(Path.Combine(Directory.CreateDirectory(data.Migration.Work).FullName, "backup.db"), "an operator's file", Stop);
+        await File.WriteAllTextAsync(Path.Combine(Directory.CreateDirectory(data.Migration.Work).FullName, "backup.db"), "an operator's file", Cancellation);
         await AssertHostRefuses(data, "reserved for migrations", "backup.db");
     }
 
     private static async Task AssertHostRefuses(DataCopy data, params string[] reasons)
     {
         var before = DataCopy.Fingerprint(data.Root);
-        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => data.StartHost(Stop));
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => data.StartHost(Cancellation));
         Assert.All(reasons, reason => Assert.Contains(reason, refusal.Message, StringComparison.Ordinal));
         Assert.Equal(before, DataCopy.Fingerprint(data.Root));
     }

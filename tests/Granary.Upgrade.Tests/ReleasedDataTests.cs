@@ -10,7 +10,7 @@ namespace Granary.Upgrade.Tests;
 /// <summary>Today's server serves the data of every release as that release did.</summary>
 public sealed class ReleasedDataTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public static TheoryData<string, string> Servers =>
         Named(Fixture.Stopped, Fixture.Killed, Fixture.Authenticated, Fixture.Blobs, Fixture.Postgres);
@@ -24,22 +24,22 @@ public sealed class ReleasedDataTests
     public async Task A_fixture_is_served_whole_and_keeps_new_writes_over_a_restart(string release, string name)
     {
         var fixture = new Fixture(release, name);
-        await using var database = name == Fixture.Postgres ? await PostgresServer.Start(Stop) : null;
+        await using var database = name == Fixture.Postgres ? await PostgresServer.Start(Cancellation) : null;
         await using var data = DataCopy.Of(fixture, database is null ? null : FixtureFlags.Postgres(database));
         AssertIsWhatItsNameSays(fixture, StoredState.Of(data.Root));
         Assert.True(name != Fixture.Blobs || Directory.GetFiles(data.Migration.Store, "*.blob").Length >= 2);
         if (database is not null)
         {
-            await database.Execute(await File.ReadAllTextAsync(Path.Combine(data.Server.Home, Fixture.DumpFile), Stop), Stop);
-            Assert.Equal(1L, await database.Execute("SELECT count(*) FROM granary.snapshot", Stop));
+            await database.Execute(await File.ReadAllTextAsync(Path.Combine(data.Server.Home, Fixture.DumpFile), Cancellation), Cancellation);
+            Assert.Equal(1L, await database.Execute("SELECT count(*) FROM granary.snapshot", Cancellation));
         }
 
         // A migration runs in the program under test, which may be the native build. Opening the current format needs no process of its own.
         List<string> written;
-        await using (var server = await (fixture.Format < StoreFormat.Current ? data.StartProcess(Stop) : data.StartHost(Stop)))
+        await using (var server = await (fixture.Format < StoreFormat.Current ? data.StartProcess(Cancellation) : data.StartHost(Cancellation)))
         {
             var isAuthenticated = name == Fixture.Authenticated;
-            Assert.Equal(fixture.ExpectedContent(), await ReadAll(isAuthenticated ? await Accounts.LogIn(server.Calls, Accounts.Root, Stop) : server.Calls));
+            Assert.Equal(fixture.ExpectedContent(), await ReadAll(isAuthenticated ? await Accounts.LogIn(server.Calls, Accounts.Root, Cancellation) : server.Calls));
             written = await ReadAll(await Write(server.Calls, isAuthenticated));
         }
 
@@ -51,8 +51,8 @@ public sealed class ReleasedDataTests
             Directory.Delete(data.Root, recursive: true);
         }
 
-        await using var host = await data.StartHost(Stop);
-        Assert.Equal(written, await ReadAll(await Accounts.LogIn(host.Calls, Accounts.Root, Stop)));
+        await using var host = await data.StartHost(Cancellation);
+        Assert.Equal(written, await ReadAll(await Accounts.LogIn(host.Calls, Accounts.Root, Cancellation)));
     }
 
     [Theory]
@@ -61,18 +61,18 @@ public sealed class ReleasedDataTests
     public async Task A_killed_Raft_cluster_recovers_every_write_from_a_majority(string release, string name)
     {
         var fixture = new Fixture(release, name);
-        await using var cluster = await FixtureCluster.Prepare(name, Stop);
+        await using var cluster = await FixtureCluster.Prepare(name, Cancellation);
         fixture.ExtractTo(cluster.Home);
         var (first, lagging, third) = (cluster.Members[0], cluster.Members[1], cluster.Members[2]);
 
         // In this majority, only the third member's journal has the last writes.
-        await Task.WhenAll(lagging.StartAgain(Stop), third.StartAgain(Stop));
+        await Task.WhenAll(lagging.StartAgain(Cancellation), third.StartAgain(Cancellation));
         Assert.Equal(Content.WithoutIds(fixture.ExpectedContent()), Content.WithoutIds(await ReadAll(lagging.Channel.CreateCallInvoker())));
 
-        await first.StartAgain(Stop);
+        await first.StartAgain(Cancellation);
         Assert.Equal(fixture.ExpectedContent(), await ReadAll(first.Channel.CreateCallInvoker()));
         var written = await ReadAll(await Write(first.Channel.CreateCallInvoker(), isAuthenticated: false));
-        var replicated = await ReadAll(await Accounts.LogIn(lagging.Channel.CreateCallInvoker(), Accounts.Root, Stop));
+        var replicated = await ReadAll(await Accounts.LogIn(lagging.Channel.CreateCallInvoker(), Accounts.Root, Cancellation));
         Assert.Equal(Content.WithoutIds(written), Content.WithoutIds(replicated));
     }
 
@@ -82,8 +82,8 @@ public sealed class ReleasedDataTests
     {
         var fixture = new Fixture(release, name);
         await using var data = DataCopy.Of(fixture);
-        await new FixtureBackup(data.Server.Home).Restore(data.Root, Stop);
-        await using var host = await data.StartHost(Stop);
+        await new FixtureBackup(data.Server.Home).Restore(data.Root, Cancellation);
+        await using var host = await data.StartHost(Cancellation);
         Assert.Equal(fixture.ExpectedContent(), Content.WithoutIds(await ReadAll(host.Calls)));
     }
 
@@ -91,7 +91,7 @@ public sealed class ReleasedDataTests
     public async Task A_hosted_server_migrates_too()
     {
         await using var data = DataCopy.Of(DataCopy.Format1Killed);
-        await using var host = await data.StartHost(Stop);
+        await using var host = await data.StartHost(Cancellation);
         Assert.Equal(DataCopy.Format1Killed.ExpectedContent(), await ReadAll(host.Calls));
     }
 
@@ -126,7 +126,7 @@ public sealed class ReleasedDataTests
     {
         Assert.False(Directory.Exists(data.Migration.Work));
         using var store = new RocksStore(new RocksStoreOptions { Directory = data.Migration.Store, ReadOnly = true });
-        var check = ReplicaCheck.Run(store, progress: null, Stop);
+        var check = ReplicaCheck.Run(store, progress: null, Cancellation);
         Assert.Empty(check.Findings);
         var ranges = check.State.Ranges!;
         Assert.Equal(FixtureFlags.RangeSplits, string.Join(',', Enumerable.Range(1, ranges.Count - 1).Select(i => ranges.StartAt(i).ToStringUtf8())));
@@ -135,35 +135,35 @@ public sealed class ReleasedDataTests
     private static TheoryData<string, string> Named(params string[] names) =>
         [.. Fixture.All.Where(fixture => names.Contains(fixture.Name)).Select(static fixture => (fixture.Release, fixture.Name))];
 
-    private static Task<List<string>> ReadAll(CallInvoker server) => new Content(server, Stop).ReadAll();
+    private static Task<List<string>> ReadAll(CallInvoker server) => new Content(server, Cancellation).ReadAll();
 
     /// <summary>Uses the stored passwords, permissions, alarm, lease and history in new writes. Returns root's channel; authentication is on afterwards.</summary>
     private static async Task<CallInvoker> Write(CallInvoker server, bool isAuthenticated)
     {
         if (!isAuthenticated)
         {
-            await new Auth.AuthClient(server).AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
+            await new Auth.AuthClient(server).AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
         }
 
-        var reader = new KV.KVClient(await Accounts.LogIn(server, Accounts.Reader, Stop));
-        Assert.Single((await reader.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("app/a") }, cancellationToken: Stop)).Kvs);
+        var reader = new KV.KVClient(await Accounts.LogIn(server, Accounts.Reader, Cancellation));
+        Assert.Single((await reader.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("app/a") }, cancellationToken: Cancellation)).Kvs);
         var hot = new RangeRequest { Key = ByteString.CopyFromUtf8("hot") };
-        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<RpcException>(async () => await reader.RangeAsync(hot, cancellationToken: Stop))).StatusCode);
+        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<RpcException>(async () => await reader.RangeAsync(hot, cancellationToken: Cancellation))).StatusCode);
 
-        var root = await Accounts.LogIn(server, Accounts.Root, Stop);
+        var root = await Accounts.LogIn(server, Accounts.Root, Cancellation);
         var maintenance = new Maintenance.MaintenanceClient(root);
-        var alarm = Assert.Single((await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Stop)).Alarms);
+        var alarm = Assert.Single((await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Cancellation)).Alarms);
         await maintenance.AlarmAsync(
-            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = alarm.Alarm, MemberID = alarm.MemberID }, cancellationToken: Stop);
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = alarm.Alarm, MemberID = alarm.MemberID }, cancellationToken: Cancellation);
 
         var kv = new KV.KVClient(root);
-        var before = await kv.RangeAsync(hot, cancellationToken: Stop);
-        var put = await kv.PutAsync(new PutRequest { Key = hot.Key, Value = ByteString.CopyFromUtf8("upgraded"), PrevKv = true }, cancellationToken: Stop);
+        var before = await kv.RangeAsync(hot, cancellationToken: Cancellation);
+        var put = await kv.PutAsync(new PutRequest { Key = hot.Key, Value = ByteString.CopyFromUtf8("upgraded"), PrevKv = true }, cancellationToken: Cancellation);
         Assert.Equal((before.Header.Revision + 1, before.Kvs[0]), (put.Header.Revision, put.PrevKv));
 
-        await new Lease.LeaseClient(root).LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, cancellationToken: Stop);
-        Assert.Empty((await kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("restored/leased") }, cancellationToken: Stop)).Kvs);
-        await kv.CompactAsync(new CompactionRequest { Revision = before.Header.Revision, Physical = true }, cancellationToken: Stop);
+        await new Lease.LeaseClient(root).LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, cancellationToken: Cancellation);
+        Assert.Empty((await kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("restored/leased") }, cancellationToken: Cancellation)).Kvs);
+        await kv.CompactAsync(new CompactionRequest { Revision = before.Header.Revision, Physical = true }, cancellationToken: Cancellation);
         return root;
     }
 }

@@ -6,7 +6,7 @@ namespace Granary.Client.Tests.Packages;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public void Every_package_has_a_README_and_XML_docs_for_each_of_its_frameworks()
@@ -35,9 +35,9 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         await PackageFeed.Run(feed.Folder, "dotnet", "tool", "install", "granary", "--tool-path", folder, "--source", feed.Folder, "--version", PackageFeed.Version);
         await using var server = Server.NotStarted(Product.Granary);
         server.Program = Path.Combine(folder, "granary");
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         await using var client = new GranaryClient(server.Address);
-        Assert.Equal(2, (await client.PutAsync("key", "value", cancellationToken: Stop)).Revision);
+        Assert.Equal(2, (await client.PutAsync("key", "value", cancellationToken: Cancellation)).Revision);
     }
 
     [Theory]
@@ -46,12 +46,12 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     [InlineData("net8.0", "SelfContained")]
     public async Task The_example_of_the_client_prints_its_results(string framework, string? publishing)
     {
-        await Repository.Tool("get-linker", Stop);
+        await Repository.Tool("get-linker", Cancellation);
         using var project = new ExampleProject(feed, framework, "Granary.Client");
         var program = await (publishing is null ? project.Build() : project.Publish(publishing));
         foreach (var product in Enum.GetValues<Product>())
         {
-            await using var server = await Server.Start(product, Stop);
+            await using var server = await Server.Start(product, Cancellation);
             var lines = (await PackageFeed.Run(project.Folder, program, server.Address)).Split('\n');
             Assert.Equal(["blue since revision 2", "True", "config/color = green", "config/color = blue", "config/color = green"], lines[..5]);
             Assert.StartsWith("deploying, fenced by ", lines[5], StringComparison.Ordinal);
@@ -64,7 +64,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     {
         using var project = new ExampleProject(feed, "net10.0", "Granary.Testing", "Microsoft.Extensions.TimeProvider.Testing");
         using var example = Tool.Start(await project.Build(), []);
-        var run = await Tool.End(example, Stop);
+        var run = await Tool.End(example, Cancellation);
         Assert.Equal((0, "hello\nTrue"), (run.ExitCode, run.All.Trim()));
     }
 
@@ -78,14 +78,14 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         await using var example = new RunningExample(
             program, [$"--data-dir={project.Folder}/data", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", $"--listen-orleans-url=http://{gateway}"]);
         await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { address }, CallTimeout = RunningExample.StartTimeout });
-        await example.RunUntil(client.PutAsync("names/ann", "", cancellationToken: Stop));
+        await example.RunUntil(client.PutAsync("names/ann", "", cancellationToken: Cancellation));
         Assert.Contains("an Orleans client", (await PackageFeed.Run(orleansClient.Folder, clientProgram, gateway)).Split('\n'));
         await Eventually.Holds(
             "both names are greeted",
-            async () => (await client.RangeAsync(KeyRange.Prefix("greetings/"), cancellationToken: Stop)).KeyValues
+            async () => (await client.RangeAsync(KeyRange.Prefix("greetings/"), cancellationToken: Cancellation)).KeyValues
                 .Select(static greeting => greeting.Value.ToString()).SequenceEqual(["Hello ann!", "Hello bob!"]),
             TimeSpan.FromSeconds(60),
-            Stop);
+            Cancellation);
         await example.Terminate();
     }
 
@@ -105,18 +105,18 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         var gateway = $"127.0.0.1:{LoopbackPorts.Take()}";
         await using var server = await Server.Start(
             Product.Granary,
-            Stop,
+            Cancellation,
             $"--listen-orleans-url=https://{gateway}",
             $"--peer-cert-file={member.CertificateFile}",
             $"--peer-key-file={member.KeyFile}",
             $"--peer-trusted-ca-file={authority.CertificateFile}");
         string[] arguments = [gateway, application.CertificateFile, application.KeyFile];
 
-        var trusting = await Tool.End(Tool.Start(program, arguments, ("SSL_CERT_FILE", authority.CertificateFile)), Stop);
+        var trusting = await Tool.End(Tool.Start(program, arguments, ("SSL_CERT_FILE", authority.CertificateFile)), Cancellation);
         Assert.True(trusting.ExitCode == 0, trusting.All);
         Assert.Contains("an Orleans client", trusting.Output.Split('\n'));
 
-        var distrusting = await Tool.End(Tool.Start(program, arguments), Stop);
+        var distrusting = await Tool.End(Tool.Start(program, arguments), Cancellation);
         Assert.NotEqual(0, distrusting.ExitCode);
         Assert.True(distrusting.All.Contains("The remote certificate was rejected", StringComparison.Ordinal), distrusting.All);
     }
@@ -125,7 +125,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     public async Task The_configuration_example_of_the_Orleans_providers_selects_all_four()
     {
         using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans", "Microsoft.Orleans.Server");
-        await using var server = await Server.Start(Product.Granary, Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation);
         project.Write("appsettings.json", project.CodeBlock("json").Replace("http://localhost:2379", server.Address, StringComparison.Ordinal));
         project.Write("example.cs", """
             using Microsoft.Extensions.DependencyInjection;
@@ -159,10 +159,10 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         await using var client = new GranaryClient(server.Address);
         await silo.RunUntil(Eventually.Holds(
             "every provider has written a key",
-            async () => (await client.RangeAsync(KeyRange.Prefix("orleans/"), cancellationToken: Stop)).KeyValues
+            async () => (await client.RangeAsync(KeyRange.Prefix("orleans/"), cancellationToken: Cancellation)).KeyValues
                 .Select(static entry => entry.Key.ToString().Split('/')[2]).ToHashSet().IsSupersetOf(["membership", "storage", "reminders", "directory"]),
             RunningExample.StartTimeout,
-            Stop));
+            Cancellation));
         await silo.Terminate();
     }
 
@@ -181,11 +181,11 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         await using var service = new RunningExample(serviceProgram, [$"--urls={url}", $"--ConnectionStrings:store={store}"]);
         using var http = new HttpClient { BaseAddress = new Uri(url) };
         await appHost.RunUntil(service.RunUntil(Eventually.Holds(
-            "the service is healthy", async () => await Record.ExceptionAsync(() => http.GetStringAsync("/health", Stop)) is null, RunningExample.StartTimeout, Stop)));
+            "the service is healthy", async () => await Record.ExceptionAsync(() => http.GetStringAsync("/health", Cancellation)) is null, RunningExample.StartTimeout, Cancellation)));
 
         await using var client = new GranaryClient(store);
-        await client.PutAsync("config/color", "blue", cancellationToken: Stop);
-        Assert.Equal("blue", await http.GetStringAsync("/color", Stop));
+        await client.PutAsync("config/color", "blue", cancellationToken: Cancellation);
+        Assert.Equal("blue", await http.GetStringAsync("/color", Cancellation));
         Assert.NotEmpty(Directory.GetFileSystemEntries(Path.Combine(appHostProject.Folder, "store.granary")));
         await service.Terminate();
         await appHost.Terminate();

@@ -8,12 +8,12 @@ internal sealed class RunningExample(string program, string[] arguments, params 
     /// <summary>The time allowed for a start. The examples are not precompiled, and other suites run concurrently.</summary>
     public static TimeSpan StartTimeout { get; } = TimeSpan.FromMinutes(2);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Waits for a task, and fails with the program's output if the program exits first.</summary>
     public async Task RunUntil(Task task)
     {
-        if (await Task.WhenAny(task, _daemon.WaitForExit(Stop)) != task)
+        if (await Task.WhenAny(task, _daemon.WaitForExit(Cancellation)) != task)
         {
             Assert.Fail($"The example has exited: {string.Join('\n', _daemon.Lines)}");
         }
@@ -22,7 +22,7 @@ internal sealed class RunningExample(string program, string[] arguments, params 
     }
 
     /// <summary>Sends SIGTERM, after which the program must exit with code 0.</summary>
-    public async Task Terminate() => Assert.Equal(0, await _daemon.Stop(Stop));
+    public async Task Terminate() => Assert.Equal(0, await _daemon.Stop(Cancellation));
 
     public ValueTask DisposeAsync() => _daemon.DisposeAsync();
 }

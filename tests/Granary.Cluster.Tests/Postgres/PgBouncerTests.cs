@@ -11,7 +11,7 @@ public sealed class PgBouncerTests : PostgresTest
     [InlineData("transaction", 2)]
     public async Task Members_write_snapshot_join_and_fail_over(string mode, int backends)
     {
-        await Database.Execute("ALTER ROLE granary SET statement_timeout = '77s'; ALTER ROLE granary SET synchronous_commit = off", Stop);
+        await Database.Execute("ALTER ROLE granary SET statement_timeout = '77s'; ALTER ROLE granary SET synchronous_commit = off", Cancellation);
         var port = LoopbackPorts.Take();
         var directory = Directory.CreateTempSubdirectory("granary-pgbouncer-").FullName;
         await File.WriteAllTextAsync(
@@ -28,9 +28,9 @@ public sealed class PgBouncerTests : PostgresTest
             default_pool_size = {backends}
             server_round_robin = 1
             """,
-            Stop);
-        await Unprivileged.Own(directory, Stop);
-        await using var pooler = new Daemon(Unprivileged.Start(await Repository.Tool("get-pgbouncer", Stop), [Path.Combine(directory, "pgbouncer.ini")]));
+            Cancellation);
+        await Unprivileged.Own(directory, Cancellation);
+        await using var pooler = new Daemon(Unprivileged.Start(await Repository.Tool("get-pgbouncer", Cancellation), [Path.Combine(directory, "pgbouncer.ini")]));
 
         const string Flag = "--postgres-snapshot-bytes=500000";
         var first = await Leader(port, Flag);
@@ -42,22 +42,22 @@ public sealed class PgBouncerTests : PostgresTest
             await Put(i % 2 == 0 ? first : second, $"k{i % 7}", value);
         }
 
-        await new Protos.Cluster.ClusterClient(second.Channel).MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" } }, cancellationToken: Stop);
-        await second.Stop(Stop);
-        await first.Kill(Stop);
+        await new Protos.Cluster.ClusterClient(second.Channel).MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" } }, cancellationToken: Cancellation);
+        await second.Stop(Cancellation);
+        await first.Kill(Cancellation);
         var third = await Leader(port, Flag);
         await Put(third, "a", "1");
         Assert.Equal(value, (await Get(third, "k0"))!.Value.ToStringUtf8());
 
-        Assert.Equal("on", await Database.Execute("SELECT string_agg(DISTINCT setting, ',') FROM appends", Stop));
+        Assert.Equal("on", await Database.Execute("SELECT string_agg(DISTINCT setting, ',') FROM appends", Cancellation));
         Assert.Equal(0, await Scalar("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"));
         for (var i = 0; i < 10; i++)
         {
             await using var other = new NpgsqlConnection($"{Database.ConnectionString(port)};Pooling=false;GSS Encryption Mode=Disable");
-            await other.OpenAsync(Stop);
+            await other.OpenAsync(Cancellation);
             await using var settings = new NpgsqlCommand(
                 "SELECT concat_ws(' ', current_setting('statement_timeout'), current_setting('synchronous_commit'), current_setting('enable_seqscan'), count(*)) FROM pg_prepared_statements", other);
-            Assert.Equal("77s off on 0", await settings.ExecuteScalarAsync(Stop));
+            Assert.Equal("77s off on 0", await settings.ExecuteScalarAsync(Cancellation));
         }
 
         Directory.Delete(directory, recursive: true);

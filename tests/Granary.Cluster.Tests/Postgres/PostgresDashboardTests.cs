@@ -21,7 +21,7 @@ public sealed class PostgresDashboardTests : PostgresTest
         await Put(first, "a", "1");
         await CountsCalls(first, of: [first, second]);
         await CountsCalls(second, of: [first, second]);
-        await first.Kill(Stop);
+        await first.Kill(Cancellation);
         var third = await Follower(Enabled);
         await CountsCalls(third, of: [second, third]);
     }
@@ -34,10 +34,10 @@ public sealed class PostgresDashboardTests : PostgresTest
             foreach (var server in of)
             {
                 // A range of one key calls no grain.
-                await new KV.KVClient(server.Channel).RangeAsync(SomeKeys, deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
+                await new KV.KVClient(server.Channel).RangeAsync(SomeKeys, deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
             }
 
-            var text = await PlainHttp.Get($"{shown.Address}/console/grains/DashboardCounters", Stop);
+            var text = await PlainHttp.Get($"{shown.Address}/console/grains/DashboardCounters", Cancellation);
             if (!text.StartsWith('{'))
             {
                 return false;
@@ -51,5 +51,5 @@ public sealed class PostgresDashboardTests : PostgresTest
             return of.All(server => called.Contains(new Uri(server.PeerAddress).Authority));
         },
         Generous,
-        Stop);
+        Cancellation);
 }

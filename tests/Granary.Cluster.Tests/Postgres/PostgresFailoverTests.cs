@@ -18,7 +18,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     public async Task Nothing_acknowledged_is_lost_when_leaders_are_killed()
     {
         Server[] servers = [await Leader(), await Follower()];
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var acknowledged = new ConcurrentDictionary<long, string>();
         var silences = new ConcurrentBag<TimeSpan>();
         var writers = Enumerable.Range(0, Writers).Select(writer => Write(writer)).ToList();
@@ -26,10 +26,10 @@ public sealed class PostgresFailoverTests : PostgresTest
         {
             var (leader, standby) = (servers[round % 2], servers[(round + 1) % 2]);
             var before = acknowledged.Count;
-            await Eventually.Holds("there are writes in this term", () => Task.FromResult(acknowledged.Count > before + 100), Generous, Stop);
-            await leader.Kill(Stop);
+            await Eventually.Holds("there are writes in this term", () => Task.FromResult(acknowledged.Count > before + 100), Generous, Cancellation);
+            await leader.Kill(Cancellation);
             await Leads(standby);
-            await leader.StartAgain(Stop);
+            await leader.StartAgain(Cancellation);
         }
 
         await ending.CancelAsync();
@@ -50,11 +50,11 @@ public sealed class PostgresFailoverTests : PostgresTest
         {
             var (key, value) = (written.Split('=')[0], written.Split('=')[1]);
             var range = await new KV.KVClient(survivor.Channel).RangeAsync(
-                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Revision = revision }, cancellationToken: Stop);
+                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Revision = revision }, cancellationToken: Cancellation);
             Assert.Equal((revision, value), (range.Kvs[0].ModRevision, range.Kvs[0].Value.ToStringUtf8()));
         }
 
-        Assert.Equal(await Database.Execute("SELECT max(index) FROM granary.log", Stop), await Database.Execute("SELECT count(*) FROM granary.log", Stop));
+        Assert.Equal(await Database.Execute("SELECT max(index) FROM granary.log", Cancellation), await Database.Execute("SELECT count(*) FROM granary.log", Cancellation));
 
         // Writes consecutive numbers, retrying each on any server until it is acknowledged.
         async Task<long> Write(int writer)
@@ -76,7 +76,7 @@ public sealed class PostgresFailoverTests : PostgresTest
                 {
                     // Yields briefly, so that other writers can run.
                     target++;
-                    await Task.Delay(TimeSpan.FromMilliseconds(20), Stop);
+                    await Task.Delay(TimeSpan.FromMilliseconds(20), Cancellation);
                 }
             }
 
@@ -85,26 +85,26 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
-    public async Task Every_server_serves_and_watches_on_a_survivor_go_on_without_a_gap_when_the_leader_is_killed()
+    public async Task Every_server_serves_and_watches_on_a_survivor_continue_without_a_gap_when_the_leader_is_killed()
     {
         var leader = await Leader();
         var follower = await Follower();
         Assert.Equal(2, await Put(follower, "a", "1"));
         Assert.Equal("1", (await Get(follower, "a", isSerializable: true))!.Value.ToStringUtf8());
         Assert.Equal("1", (await Get(leader, "a"))!.Value.ToStringUtf8());
-        Assert.Contains("true", await PlainHttp.Get(follower.Address + "/health", Stop), StringComparison.Ordinal);
-        using var watch = new Watch.WatchClient(follower.Channel).Watch(cancellationToken: Stop);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") } }, Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+        Assert.Contains("true", await PlainHttp.Get(follower.Address + "/health", Cancellation), StringComparison.Ordinal);
+        using var watch = new Watch.WatchClient(follower.Channel).Watch(cancellationToken: Cancellation);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") } }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         await Put(leader, "a", "2");
         Assert.Equal("2", (await Get(follower, "a"))!.Value.ToStringUtf8());
-        await leader.Kill(Stop);
+        await leader.Kill(Cancellation);
         Assert.Equal(4, await PutUntilTaken(follower, "a", "3"));
         await Leads(follower);
         Assert.Equal(5, await Put(follower, "a", "4"));
         for (var revision = 3; revision <= 5; revision++)
         {
-            Assert.True(await watch.ResponseStream.MoveNext(Stop));
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
             Assert.Equal(revision, Assert.Single(watch.ResponseStream.Current.Events).Kv.ModRevision);
         }
 
@@ -132,28 +132,28 @@ public sealed class PostgresFailoverTests : PostgresTest
         // Longer than a server's startup.
         var server = await Leader("--election-timeout=15000");
         await Put(server, "key", "before");
-        await server.Kill(Stop);
-        await server.StartAgain(Stop);
+        await server.Kill(Cancellation);
+        await server.StartAgain(Cancellation);
         await Put(server, "key", "after");
         Assert.Equal("after", (await Get(server, "key"))?.Value.ToStringUtf8());
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_watch_that_begins_while_others_are_dead_and_not_missed_yet_has_the_stream_of_its_own_server()
+    public async Task A_watch_that_starts_before_dead_silos_are_detected_uses_the_stream_of_its_own_server()
     {
         var (first, second, survivor) = (await Leader(), await Follower(), await Follower());
         await Put(survivor, "a", "0");
-        await first.Kill(Stop);
-        await second.Kill(Stop);
-        using var watch = new Watch.WatchClient(survivor.Channel).Watch(cancellationToken: Stop);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") } }, Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+        await first.Kill(Cancellation);
+        await second.Kill(Cancellation);
+        using var watch = new Watch.WatchClient(survivor.Channel).Watch(cancellationToken: Cancellation);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") } }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         await Leads(survivor);
         for (var i = 0; i < 20; i++)
         {
             var revision = await Put(survivor, "a", $"{i}");
-            Assert.True(await watch.ResponseStream.MoveNext(Stop));
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
             Assert.Equal(revision, watch.ResponseStream.Current.Events.Single().Kv.ModRevision);
         }
 
@@ -168,35 +168,35 @@ public sealed class PostgresFailoverTests : PostgresTest
         const string flag = "--election-timeout=20000";
         var first = await Leader(flag);
         Server[] servers = [first, await Follower(flag), await Follower(flag)];
-        var members = (await new Protos.Cluster.ClusterClient(first.Channel).MemberListAsync(new MemberListRequest { Linearizable = true }, cancellationToken: Stop)).Members;
+        var members = (await new Protos.Cluster.ClusterClient(first.Channel).MemberListAsync(new MemberListRequest { Linearizable = true }, cancellationToken: Cancellation)).Members;
         Assert.Equal(servers.Select(static server => server.MemberName).Order(), members.Select(static member => member.Name).Order());
         ulong IdOf(Server server) => members.Single(member => member.Name == server.MemberName).ID;
         var maintenance = new Maintenance.MaintenanceClient(first.Channel);
         Assert.Equal(
             "etcdserver: not leader",
             (await Assert.ThrowsAsync<RpcException>(async () => await new Maintenance.MaintenanceClient(servers[1].Channel).MoveLeaderAsync(
-                new MoveLeaderRequest { TargetID = IdOf(first) }, cancellationToken: Stop))).Status.Detail);
+                new MoveLeaderRequest { TargetID = IdOf(first) }, cancellationToken: Cancellation))).Status.Detail);
         Assert.Equal(
             "etcdserver: bad leader transferee",
-            (await Assert.ThrowsAsync<RpcException>(async () => await maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 1 }, cancellationToken: Stop))).Status.Detail);
-        await maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = IdOf(servers[2]) }, cancellationToken: Stop);
-        Assert.True(await Database.IsLedBy(servers[2], Stop));
+            (await Assert.ThrowsAsync<RpcException>(async () => await maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 1 }, cancellationToken: Cancellation))).Status.Detail);
+        await maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = IdOf(servers[2]) }, cancellationToken: Cancellation);
+        Assert.True(await Database.IsLedBy(servers[2], Cancellation));
         foreach (var server in servers)
         {
             await Put(server, "a", server.MemberName);
-            var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Stop);
+            var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Cancellation);
             Assert.Equal((IdOf(servers[2]), IdOf(server)), (status.Leader, status.Header.MemberId));
         }
 
         Assert.Equal(servers[2].MemberName, (await Get(first, "a"))!.Value.ToStringUtf8());
 
         // The status command reports on all members in one table.
-        await servers[1].Stop(Stop);
+        await servers[1].Stop(Cancellation);
         var refused = await Assert.ThrowsAsync<RpcException>(async () =>
-            await new Maintenance.MaintenanceClient(servers[2].Channel).MoveLeaderAsync(new MoveLeaderRequest { TargetID = IdOf(servers[1]) }, cancellationToken: Stop));
+            await new Maintenance.MaintenanceClient(servers[2].Channel).MoveLeaderAsync(new MoveLeaderRequest { TargetID = IdOf(servers[1]) }, cancellationToken: Cancellation));
         Assert.Equal(StatusCode.Unavailable, refused.StatusCode);
-        Assert.True(await Database.IsLedBy(servers[2], Stop));
-        var told = await Tool.Granary(Stop, "status", "--endpoint", first.Address);
+        Assert.True(await Database.IsLedBy(servers[2], Cancellation));
+        var told = await Tool.Granary(Cancellation, "status", "--endpoint", first.Address);
         Assert.Equal(0, told.ExitCode);
         string LineOf(Server server) => told.All.Split('\n').Single(line => line.Contains(server.MemberName, StringComparison.Ordinal));
         Assert.Contains("follower", LineOf(first), StringComparison.Ordinal);
@@ -209,15 +209,15 @@ public sealed class PostgresFailoverTests : PostgresTest
     public async Task Servers_are_restarted_one_after_the_other_and_no_call_fails_that_is_tried_again()
     {
         Server[] servers = [await Leader(), await Follower(), await Follower()];
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var written = 0;
         var writers = Enumerable.Range(0, 4).Select(Write).ToList();
         foreach (var server in servers)
         {
             var before = Volatile.Read(ref written);
-            await Eventually.Holds("there are writes", () => Task.FromResult(Volatile.Read(ref written) > before + 50), Generous, Stop);
-            Assert.Equal(0, await server.Stop(Stop));
-            await server.StartAgain(Stop);
+            await Eventually.Holds("there are writes", () => Task.FromResult(Volatile.Read(ref written) > before + 50), Generous, Cancellation);
+            Assert.Equal(0, await server.Stop(Cancellation));
+            await server.StartAgain(Cancellation);
         }
 
         await ending.CancelAsync();
@@ -246,7 +246,7 @@ public sealed class PostgresFailoverTests : PostgresTest
                     catch (RpcException exception) when (exception.StatusCode == StatusCode.Unavailable)
                     {
                         server.MoveOn();
-                        await Task.Delay(TimeSpan.FromMilliseconds(20), Stop);
+                        await Task.Delay(TimeSpan.FromMilliseconds(20), Cancellation);
                     }
                 }
             }
@@ -262,30 +262,30 @@ public sealed class PostgresFailoverTests : PostgresTest
         var first = await Leader();
         var second = await Follower();
         var cluster = new Protos.Cluster.ClusterClient(second.Channel);
-        var members = (await cluster.MemberListAsync(new MemberListRequest(), cancellationToken: Stop)).Members;
+        var members = (await cluster.MemberListAsync(new MemberListRequest(), cancellationToken: Cancellation)).Members;
         var removed = members.Single(member => member.Name == first.MemberName);
-        var left = (await cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = removed.ID }, cancellationToken: Stop)).Members;
+        var left = (await cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = removed.ID }, cancellationToken: Cancellation)).Members;
         Assert.Equal(second.MemberName, Assert.Single(left).Name);
-        Assert.Equal(CannotWrite, await first.Ended("it was removed", Stop));
+        Assert.Equal(CannotWrite, await first.Ended("it was removed", Cancellation));
         await Leads(second);
-        Assert.Contains("permanently removed", (await first.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
+        Assert.Contains("permanently removed", (await first.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
 
-        var added = (await cluster.MemberAddAsync(new MemberAddRequest { PeerURLs = { first.PeerAddress } }, cancellationToken: Stop)).Member;
-        await first.StartAgain(Stop);
-        Assert.Equal(added.ID, (await cluster.MemberListAsync(new MemberListRequest(), cancellationToken: Stop)).Members.Single(member => member.Name == first.MemberName).ID);
+        var added = (await cluster.MemberAddAsync(new MemberAddRequest { PeerURLs = { first.PeerAddress } }, cancellationToken: Cancellation)).Member;
+        await first.StartAgain(Cancellation);
+        Assert.Equal(added.ID, (await cluster.MemberListAsync(new MemberListRequest(), cancellationToken: Cancellation)).Members.Single(member => member.Name == first.MemberName).ID);
         Assert.Equal(2, await Put(first, "a", "1"));
 
-        await first.Stop(Stop);
-        await cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = added.ID }, cancellationToken: Stop);
-        Assert.Contains("permanently removed", (await first.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
+        await first.Stop(Cancellation);
+        await cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = added.ID }, cancellationToken: Cancellation);
+        Assert.Contains("permanently removed", (await first.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
         Directory.Delete(first.DataDirectory, recursive: true);
-        await first.StartAgain(Stop);
+        await first.StartAgain(Cancellation);
         Assert.Equal(3, await Put(first, "a", "2"));
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
-    public async Task A_leader_that_was_stopped_tells_nothing_stale_and_follows()
+    public async Task A_leader_that_was_paused_serves_no_stale_read_and_becomes_a_follower()
     {
         var stopped = await Leader();
         var other = await Follower();
@@ -302,7 +302,7 @@ public sealed class PostgresFailoverTests : PostgresTest
         Assert.All(await Task.WhenAll(early), static value => Assert.True(value is null or "old" or "new", value));
         Assert.All(await Task.WhenAll(late), static value => Assert.True(value is null or "new", value));
         Assert.Equal("new", (await Get(other, "a"))!.Value.ToStringUtf8());
-        await Eventually.Holds("it follows", async () => await Invoke(stopped) == "new", Generous, Stop);
+        await Eventually.Holds("it follows", async () => await Invoke(stopped) == "new", Generous, Cancellation);
 
         static async Task<string?> Invoke(Server server)
         {
@@ -320,15 +320,15 @@ public sealed class PostgresFailoverTests : PostgresTest
     /// <summary>Orleans forwards such a silo's calls to itself to the other silos, whose replicas lag.</summary>
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_leader_that_the_others_take_for_dead_tells_nothing_old_until_it_ends()
+    public async Task A_leader_that_is_declared_dead_serves_no_stale_read_before_it_exits()
     {
         var leader = await Leader();
         await Follower();
         await Follower();
         var read = 0;
         var working = Enumerable.Range(0, 4).Select(Work).ToArray();
-        await Eventually.Holds("it is read", () => Task.FromResult(Volatile.Read(ref read) > 100), Generous, Stop);
-        await Database.TakeForDead(leader, Stop);
+        await Eventually.Holds("it is read", () => Task.FromResult(Volatile.Read(ref read) > 100), Generous, Cancellation);
+        await Database.TakeForDead(leader, Cancellation);
         await Task.WhenAll(working);
         Assert.False(leader.IsRunning);
 
@@ -346,7 +346,7 @@ public sealed class PostgresFailoverTests : PostgresTest
                 catch (RpcException)
                 {
                     // The server is about to exit.
-                    await Task.Delay(10, Stop);
+                    await Task.Delay(10, Cancellation);
                 }
             }
         }
@@ -354,14 +354,14 @@ public sealed class PostgresFailoverTests : PostgresTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
-    public async Task A_leader_that_is_stopped_in_order_hands_over_at_once()
+    public async Task A_leader_that_stops_gracefully_hands_over_immediately()
     {
         // Far longer than the test's timeout, so the test cannot pass by waiting for it.
         string[] flags = ["--election-timeout=50000", "--heartbeat-interval=100"];
         var first = await Leader(flags);
         var second = await Follower(flags);
         await Put(first, "a", "1");
-        Assert.Equal(0, await first.Stop(Stop));
+        Assert.Equal(0, await first.Stop(Cancellation));
         await Leads(second);
         Assert.Equal("1", (await Get(second, "a"))!.Value.ToStringUtf8());
         Assert.Equal(3, await Put(second, "a", "2"));
@@ -369,34 +369,34 @@ public sealed class PostgresFailoverTests : PostgresTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_stream_that_keeps_leases_alive_goes_on_when_the_leader_is_killed()
+    public async Task A_keep_alive_stream_continues_when_the_leader_is_killed()
     {
         var first = await Leader();
         var second = await Follower();
         var leases = new Lease.LeaseClient(second.Channel);
-        var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Stop)).ID;
-        using var stream = leases.LeaseKeepAlive(cancellationToken: Stop);
+        var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
+        using var stream = leases.LeaseKeepAlive(cancellationToken: Cancellation);
         var killed = Task.CompletedTask;
         var after = 0;
         for (var asked = 0; after < 10; asked++)
         {
             if (asked == 20)
             {
-                killed = first.Kill(Stop);
+                killed = first.Kill(Cancellation);
             }
 
-            await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease }, Stop);
-            Assert.True(await stream.ResponseStream.MoveNext(Stop));
+            await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease }, Cancellation);
+            Assert.True(await stream.ResponseStream.MoveNext(Cancellation));
             Assert.Equal((lease, 600), (stream.ResponseStream.Current.ID, stream.ResponseStream.Current.TTL));
             after += stream.ResponseStream.Current.Header.RaftTerm > 1 && killed.IsCompletedSuccessfully ? 1 : 0;
         }
 
-        Assert.Equal(lease, Assert.Single((await leases.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Stop)).Leases).ID);
+        Assert.Equal(lease, Assert.Single((await leases.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases).ID);
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_compaction_is_seen_at_once_where_it_was_asked_for()
+    public async Task A_compaction_is_visible_immediately_at_the_member_that_received_it()
     {
         await Leader();
         var follower = await Follower();
@@ -404,26 +404,26 @@ public sealed class PostgresFailoverTests : PostgresTest
         for (var round = 0; round < 200; round++)
         {
             var revision = await Put(follower, "a", "1");
-            await kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellationToken: Stop);
+            await kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellationToken: Cancellation);
             var old = new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a"), Revision = revision - 1, Serializable = true };
-            Assert.Equal(StatusCode.OutOfRange, (await Assert.ThrowsAsync<RpcException>(async () => await kv.RangeAsync(old, cancellationToken: Stop))).StatusCode);
+            Assert.Equal(StatusCode.OutOfRange, (await Assert.ThrowsAsync<RpcException>(async () => await kv.RangeAsync(old, cancellationToken: Cancellation))).StatusCode);
         }
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
-    public async Task Leases_and_users_go_on_under_another_leader()
+    public async Task Leases_and_users_survive_a_leader_change()
     {
         var first = await Leader("--bcrypt-cost=4");
         var second = await Follower("--bcrypt-cost=4");
-        var lease = (await new Lease.LeaseClient(first.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Stop)).ID;
-        await new KV.KVClient(first.Channel).PutAsync(new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("leased"), Lease = lease }, cancellationToken: Stop);
-        await new Auth.AuthClient(first.Channel).UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = "a" }, cancellationToken: Stop);
-        await first.Kill(Stop);
+        var lease = (await new Lease.LeaseClient(first.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
+        await new KV.KVClient(first.Channel).PutAsync(new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("leased"), Lease = lease }, cancellationToken: Cancellation);
+        await new Auth.AuthClient(first.Channel).UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = "a" }, cancellationToken: Cancellation);
+        await first.Kill(Cancellation);
         await Leads(second);
-        var left = await new Lease.LeaseClient(second.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Stop);
+        var left = await new Lease.LeaseClient(second.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Cancellation);
         Assert.InRange(left.TTL, 560, 600);
         Assert.Equal("leased", Assert.Single(left.Keys).ToStringUtf8());
-        Assert.Equal(["ann"], (await new Auth.AuthClient(second.Channel).UserListAsync(new AuthUserListRequest(), cancellationToken: Stop)).Users);
+        Assert.Equal(["ann"], (await new Auth.AuthClient(second.Channel).UserListAsync(new AuthUserListRequest(), cancellationToken: Cancellation)).Users);
     }
 }

@@ -20,20 +20,20 @@ public sealed class PostgresMixedBuildTests : PostgresTest
         var follower = await Start(!leaderIsOnRuntime);
         var (kv, leases) = (new KV.KVClient(follower.Channel), new Lease.LeaseClient(follower.Channel));
 
-        var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Stop)).ID;
-        var txn = await kv.TxnAsync(new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = Key, Lease = lease } } } }, cancellationToken: Stop);
+        var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
+        var txn = await kv.TxnAsync(new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = Key, Lease = lease } } } }, cancellationToken: Cancellation);
         Assert.Equal(txn.Header.Revision, (await Get(follower, "a"))!.ModRevision);
-        Assert.Equal([Key], (await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Stop)).Keys);
+        Assert.Equal([Key], (await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Cancellation)).Keys);
 
-        await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Stop);
+        await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Cancellation);
         Assert.Null(await Get(follower, "a"));
-        var refusal = await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(new PutRequest { Key = Key, Lease = lease }, cancellationToken: Stop));
+        var refusal = await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(new PutRequest { Key = Key, Lease = lease }, cancellationToken: Cancellation));
         Assert.Equal((StatusCode.NotFound, "etcdserver: requested lease not found"), (refusal.StatusCode, refusal.Status.Detail));
     }
 
     // The dashboard's routes and JSON rely on reflection, so code that the native server lacks shows as a different response.
     [Fact]
-    public async Task Their_dashboards_answer_alike_on_every_route()
+    public async Task Their_dashboards_respond_alike_on_every_route()
     {
         Server[] servers = [await Start(isOnRuntime: false, "--enable-grain-dashboard"), await Start(isOnRuntime: true, "--enable-grain-dashboard")];
         using var http = new HttpClient { DefaultRequestHeaders = { { "Sec-Fetch-Site", "same-origin" } } };
@@ -47,7 +47,7 @@ public sealed class PostgresMixedBuildTests : PostgresTest
                 return silos.Count == 2;
             },
             Generous,
-            Stop);
+            Cancellation);
 
         const string Grain = "Granary.Grains.KeyRanges.KeyRangeReaderGrain";
         string[] ofSilos = ["HistoricalStats", "SiloProperties", "SiloMetadata", "SiloStats", "SiloCounters"];
@@ -78,13 +78,13 @@ public sealed class PostgresMixedBuildTests : PostgresTest
                     return Members(answers[0].Text).SetEquals(Members(answers[1].Text));
                 },
                 Generous,
-                Stop);
+                Cancellation);
         }
 
         async Task<(HttpStatusCode Status, string Text)> Invoke(Server server, string route)
         {
-            using var answer = await http.GetAsync($"{server.Address}/console/grains/{route}", Stop);
-            return (answer.StatusCode, await answer.Content.ReadAsStringAsync(Stop));
+            using var answer = await http.GetAsync($"{server.Address}/console/grains/{route}", Cancellation);
+            return (answer.StatusCode, await answer.Content.ReadAsStringAsync(Cancellation));
         }
     }
 
@@ -92,7 +92,7 @@ public sealed class PostgresMixedBuildTests : PostgresTest
     {
         var server = NotStarted(null, flags);
         server.Program = isOnRuntime ? GranaryProgram.OnRuntime : null;
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         return server;
     }
 

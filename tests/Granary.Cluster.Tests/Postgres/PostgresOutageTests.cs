@@ -17,20 +17,20 @@ public sealed class PostgresOutageTests : PostgresTest
     [InlineData("SELECT 'the old primary keeps waiting for its standby'")]
     public async Task Writes_resume_when_the_host_name_points_to_the_new_primary(string demotion)
     {
-        await using var standby = await Database.StartSynchronousStandby(Stop);
+        await using var standby = await Database.StartSynchronousStandby(Cancellation);
         await using var name = TcpProxy.To(Database.Port);
         Server[] servers = [await Leader(name.Port), await Leader(name.Port)];
         await Put(servers[1], "a", "1");
 
-        await Database.Execute(demotion, Stop);
-        await Database.Execute("SELECT pg_reload_conf()", Stop);
-        await standby.Promote(Stop);
+        await Database.Execute(demotion, Cancellation);
+        await Database.Execute("SELECT pg_reload_conf()", Cancellation);
+        await standby.Promote(Cancellation);
         await Assert.ThrowsAsync<RpcException>(() => Put(servers[0], "lost", "1"));
         name.Target = standby.Port;
         var start = Stopwatch.GetTimestamp();
         foreach (var server in servers)
         {
-            await Eventually.Holds("a put succeeds", () => TryPut(server), Prompt, Stop);
+            await Eventually.Holds("a put succeeds", () => TryPut(server), Prompt, Cancellation);
         }
 
         TestContext.Current.TestOutputHelper!.WriteLine($"Writes resumed after {Stopwatch.GetElapsedTime(start).TotalSeconds:F1} s.");
@@ -43,11 +43,11 @@ public sealed class PostgresOutageTests : PostgresTest
     {
         Server[] servers = [await Leader(), await Follower()];
         await Put(servers[1], "a", "1");
-        await Task.WhenAll(servers.Select(static server => server.Kill(Stop)));
+        await Task.WhenAll(servers.Select(static server => server.Kill(Cancellation)));
 
         var moved = NotStarted(null, $"--name={servers[0].MemberName}", $"--data-dir={servers[0].DataDirectory}");
         var start = Stopwatch.GetTimestamp();
-        await moved.StartAgain(Stop);
+        await moved.StartAgain(Cancellation);
         Assert.Equal(3, await Put(moved, "a", "2"));
         TestContext.Current.TestOutputHelper!.WriteLine($"It served after {Stopwatch.GetElapsedTime(start).TotalSeconds:F1} s.");
         Assert.InRange(Stopwatch.GetElapsedTime(start), TimeSpan.Zero, Prompt);
@@ -60,7 +60,7 @@ public sealed class PostgresOutageTests : PostgresTest
     {
         var first = await Leader();
         var second = await Follower($"--name={first.MemberName}");
-        Assert.Equal(CannotWrite, await first.Ended("it was replaced", Stop));
+        Assert.Equal(CannotWrite, await first.Ended("it was replaced", Cancellation));
         Assert.Contains("started with the same name", first.Log.Split('\n')[^1], StringComparison.Ordinal);
         await Leads(second);
     }
@@ -71,36 +71,36 @@ public sealed class PostgresOutageTests : PostgresTest
     {
         await using var wire = TcpProxy.To(Database.Port);
         Server[] servers = [await Leader(wire.Port), await Leader(wire.Port)];
-        using var watch = new Watch.WatchClient(servers[1].Channel).Watch(new Metadata { { "hasleader", "true" } }, deadline: DateTime.UtcNow + Generous, Stop);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } }, Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+        using var watch = new Watch.WatchClient(servers[1].Channel).Watch(new Metadata { { "hasleader", "true" } }, deadline: DateTime.UtcNow + Generous, Cancellation);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         await AwaitMetric(servers[0], "etcd_network_peer_round_trip_time_seconds_count");
 
         wire.Set(TcpProxy.Wire.Silent);
-        Assert.Equal("etcdserver: no leader", (await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Stop))).Status.Detail);
+        Assert.Equal("etcdserver: no leader", (await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Cancellation))).Status.Detail);
         foreach (var server in servers)
         {
             await AwaitMetric(server, "etcd_server_has_leader 0");
-            Assert.Equal(2, (await new Protos.Cluster.ClusterClient(server.Channel).MemberListAsync(new MemberListRequest(), cancellationToken: Stop)).Members.Count);
+            Assert.Equal(2, (await new Protos.Cluster.ClusterClient(server.Channel).MemberListAsync(new MemberListRequest(), cancellationToken: Cancellation)).Members.Count);
         }
 
         // A process that exceeds its time limit exits with 143.
-        Assert.All(await Task.WhenAll(servers.Select(static server => server.Stop(Stop))), static code => Assert.Equal(0, code));
+        Assert.All(await Task.WhenAll(servers.Select(static server => server.Stop(Cancellation))), static code => Assert.Equal(0, code));
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task After_a_password_change_members_exit_in_time_and_name_the_cause()
     {
-        await Database.RequirePassword("app", "first", Stop);
+        await Database.RequirePassword("app", "first", Cancellation);
         Server[] servers = [.. Enumerable.Range(0, 2).Select(_ => Over($"{Database.ConnectionString()};Username=app;Password=first"))];
-        await servers[0].StartAgain(Stop);
-        await servers[1].StartAgain(Stop);
+        await servers[0].StartAgain(Cancellation);
+        await servers[1].StartAgain(Cancellation);
 
-        await Database.Execute("ALTER ROLE app PASSWORD 'second'", Stop);
-        await Database.Execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'", Stop);
+        await Database.Execute("ALTER ROLE app PASSWORD 'second'", Cancellation);
+        await Database.Execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'", Cancellation);
         var start = Stopwatch.GetTimestamp();
-        Assert.All(await Task.WhenAll(servers.Select(static server => server.Ended("the password has changed", Stop))), static code => Assert.Equal(CannotWrite, code));
+        Assert.All(await Task.WhenAll(servers.Select(static server => server.Ended("the password has changed", Cancellation))), static code => Assert.Equal(CannotWrite, code));
         TestContext.Current.TestOutputHelper!.WriteLine($"They exited after {Stopwatch.GetElapsedTime(start).TotalSeconds:F1} s.\n{servers[0].Log}");
         Assert.InRange(Stopwatch.GetElapsedTime(start), TimeSpan.Zero, Prompt);
         Assert.All(servers, static server => Assert.Contains("password authentication failed", server.Log.Split('\n')[^1], StringComparison.Ordinal));
@@ -113,7 +113,7 @@ public sealed class PostgresOutageTests : PostgresTest
     {
         Server[] servers = [await Leader("--log-level=debug"), await Follower("--log-level=debug")];
         var ids = await Task.WhenAll(servers.Select(static async server =>
-            (await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Stop)).Header.MemberId));
+            (await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Cancellation)).Header.MemberId));
         foreach (var (server, other) in servers.Zip(ids.Reverse()))
         {
             await AwaitMetric(server, $"etcd_network_peer_sent_bytes_total{{To=\"{other:x}\"}} [1-9]");
@@ -122,12 +122,12 @@ public sealed class PostgresOutageTests : PostgresTest
             TestContext.Current.TestOutputHelper!.WriteLine(string.Join('\n', server.Log.Split('\n').Where(static line => Regex.IsMatch(line, " (warn|fail): "))));
         }
 
-        await servers[1].Kill(Stop);
+        await servers[1].Kill(Cancellation);
         await AwaitMetric(servers[0], $"etcd_network_peer_sent_failures_total{{To=\"{ids[1]:x}\"}} [1-9]");
     }
 
     private static Task AwaitMetric(Server server, string pattern) =>
-        Eventually.Holds(pattern, async () => Regex.IsMatch(await PlainHttp.Get($"{server.Address}/metrics", Stop), pattern), Generous, Stop);
+        Eventually.Holds(pattern, async () => Regex.IsMatch(await PlainHttp.Get($"{server.Address}/metrics", Cancellation), pattern), Generous, Cancellation);
 
     private static async Task<bool> TryPut(Server server)
     {

@@ -25,7 +25,7 @@ public sealed class PostgresPeerTests : PostgresTest
     [InlineData(Security.Authority)]
     [InlineData(Security.Chain)]
     [InlineData(Security.ByThemselves)]
-    public async Task Members_that_know_each_other_speak_tls_and_nobody_else_is_let_in(Security security)
+    public async Task Known_members_connect_over_TLS_and_other_processes_are_rejected(Security security)
     {
         var authority = new Authority(_directory, "members");
         var signer = security == Security.Chain ? new Authority(_directory, "department", authority) : authority;
@@ -41,8 +41,8 @@ public sealed class PostgresPeerTests : PostgresTest
         Assert.True(await IsTurnedAway(first, certificate: null));
         Assert.True(await IsTurnedAway(first, strangers));
         using var plain = new TcpClient();
-        await plain.ConnectAsync("127.0.0.1", new Uri(first.PeerAddress).Port, Stop);
-        await plain.GetStream().WriteAsync(new byte[64], Stop);
+        await plain.ConnectAsync("127.0.0.1", new Uri(first.PeerAddress).Port, Cancellation);
+        await plain.GetStream().WriteAsync(new byte[64], Cancellation);
         Assert.Equal(0, await ReadToEnd(plain.GetStream()));
 
         async Task<Server> Secured(string name)
@@ -55,7 +55,7 @@ public sealed class PostgresPeerTests : PostgresTest
             }
 
             var server = NotStarted(null, [Server.SecurePeers, .. flags]);
-            await server.StartAgain(Stop);
+            await server.StartAgain(Cancellation);
             return server;
         }
     }
@@ -66,16 +66,16 @@ public sealed class PostgresPeerTests : PostgresTest
     {
         var authority = new Authority(_directory, "members");
         var first = Named("first", "localhost");
-        await first.StartAgain(Stop);
+        await first.StartAgain(Cancellation);
         var second = Named("second", "elsewhere.example");
-        await second.StartAgain(Stop);
+        await second.StartAgain(Cancellation);
         Assert.Equal(2, await Put(second, "a", "1"));
 
         var third = Named("third", "localhost");
-        var starting = third.StartAgain(Stop);
-        await Eventually.Holds("the other name is rejected", () => Task.FromResult(third.Log.Contains("subject: CN=second", StringComparison.Ordinal)), Generous, Stop);
+        var starting = third.StartAgain(Cancellation);
+        await Eventually.Holds("the other name is rejected", () => Task.FromResult(third.Log.Contains("subject: CN=second", StringComparison.Ordinal)), Generous, Cancellation);
         Assert.DoesNotContain("subject: CN=first", third.Log, StringComparison.Ordinal);
-        await second.Stop(Stop);
+        await second.Stop(Cancellation);
         await starting;
 
         Server Named(string name, string host)
@@ -98,17 +98,17 @@ public sealed class PostgresPeerTests : PostgresTest
         var first = await Leader("--bcrypt-cost=4");
         var second = await Follower("--bcrypt-cost=4");
         var auth = new Auth.AuthClient(second.Channel);
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "r" }, cancellationToken: Stop);
-        await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, cancellationToken: Stop);
-        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Stop);
-        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "r" }, cancellationToken: Cancellation);
+        await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, cancellationToken: Cancellation);
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Cancellation);
+        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
         await MustShareTokens();
 
         // One member loaded from its disk the state that the other built by applying records.
         var headers = await LogInAsRoot(second, "r");
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "late", Password = "l" }, headers, cancellationToken: Stop);
-        await second.Stop(Stop);
-        await second.StartAgain(Stop);
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "late", Password = "l" }, headers, cancellationToken: Cancellation);
+        await second.Stop(Cancellation);
+        await second.StartAgain(Cancellation);
         await MustShareTokens();
 
         foreach (var server in (Server[])[first, second])
@@ -122,8 +122,8 @@ public sealed class PostgresPeerTests : PostgresTest
             foreach (var (giver, other) in ((Server, Server)[])[(first, second), (second, first)])
             {
                 var token = await LogInAsRoot(giver, "r");
-                await new KV.KVClient(other.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Stop);
-                await new KV.KVClient(giver.Channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Stop);
+                await new KV.KVClient(other.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Cancellation);
+                await new KV.KVClient(giver.Channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Cancellation);
             }
         }
     }
@@ -133,7 +133,7 @@ public sealed class PostgresPeerTests : PostgresTest
     public async Task A_port_of_another_member_is_not_taken()
     {
         var first = await Leader();
-        var refused = await NotStarted(null, $"--listen-peer-urls={first.PeerAddress}").StartExpectingRefusal(Stop);
+        var refused = await NotStarted(null, $"--listen-peer-urls={first.PeerAddress}").StartExpectingRefusal(Cancellation);
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("cannot listen for peers on", refused.Said, StringComparison.Ordinal);
         Assert.Equal(2, await Put(first, "a", "1"));
@@ -152,24 +152,24 @@ public sealed class PostgresPeerTests : PostgresTest
 
         // A member that joins now reads a different value than the others have.
         await Database.Execute(
-            "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')", Stop);
+            "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')", Cancellation);
         var wrong = await Follower(flag);
         Assert.Equal("wrong", (await Get(wrong, "a", isSerializable: true))!.Value.ToStringUtf8());
-        var members = (await new Protos.Cluster.ClusterClient(leader.Channel).MemberListAsync(new MemberListRequest(), cancellationToken: Stop)).Members;
+        var members = (await new Protos.Cluster.ClusterClient(leader.Channel).MemberListAsync(new MemberListRequest(), cancellationToken: Cancellation)).Members;
         var maintenance = new Maintenance.MaintenanceClient(leader.Channel);
         Google.Protobuf.Collections.RepeatedField<AlarmMember> alarms = [];
         await Eventually.Holds(
             "there is an alarm",
-            async () => (alarms = (await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Stop)).Alarms).Count > 0,
+            async () => (alarms = (await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Cancellation)).Alarms).Count > 0,
             Generous,
-            Stop);
+            Cancellation);
         Assert.Equal((AlarmType.Corrupt, members.Single(member => member.Name == wrong.MemberName).ID), (Assert.Single(alarms).Alarm, alarms[0].MemberID));
         Assert.Equal(StatusCode.DataLoss, (await Assert.ThrowsAsync<RpcException>(() => Put(wrong, "a", "1"))).StatusCode);
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_replica_that_differs_is_not_served_where_the_start_looks_for_it()
+    public async Task A_replica_that_differs_is_not_served_with_the_initial_corruption_check()
     {
         const string flag = "--experimental-initial-corrupt-check";
         var leader = await Leader(flag);
@@ -177,8 +177,8 @@ public sealed class PostgresPeerTests : PostgresTest
         Assert.Equal("right", (await Get(await Follower(flag), "a"))!.Value.ToStringUtf8());
 
         await Database.Execute(
-            "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')", Stop);
-        var refused = await NotStarted(null, flag).StartExpectingRefusal(Stop);
+            "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')", Cancellation);
+        var refused = await NotStarted(null, flag).StartExpectingRefusal(Cancellation);
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("differs from the other members' replicas at revision 2", refused.Said, StringComparison.Ordinal);
         Assert.Equal(3, await Put(leader, "a", "right"));
@@ -188,7 +188,7 @@ public sealed class PostgresPeerTests : PostgresTest
     private static async Task<bool> IsTurnedAway(Server server, System.Security.Cryptography.X509Certificates.X509Certificate2? certificate)
     {
         using var client = new TcpClient();
-        await client.ConnectAsync("127.0.0.1", new Uri(server.PeerAddress).Port, Stop);
+        await client.ConnectAsync("127.0.0.1", new Uri(server.PeerAddress).Port, Cancellation);
         await using var tls = new SslStream(client.GetStream());
         try
         {
@@ -199,8 +199,8 @@ public sealed class PostgresPeerTests : PostgresTest
                     RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null,
                     ClientCertificates = certificate is null ? null : [certificate],
                 },
-                Stop);
-            await tls.WriteAsync(new byte[64], Stop);
+                Cancellation);
+            await tls.WriteAsync(new byte[64], Cancellation);
             return await ReadToEnd(tls) == 0;
         }
         catch (Exception exception) when (exception is IOException or System.Security.Authentication.AuthenticationException)
@@ -213,7 +213,7 @@ public sealed class PostgresPeerTests : PostgresTest
     {
         try
         {
-            return await stream.ReadAsync(new byte[1024], Stop);
+            return await stream.ReadAsync(new byte[1024], Cancellation);
         }
         catch (IOException)
         {

@@ -21,22 +21,22 @@ public sealed class PostgresPitfallTests : PostgresTest
         const int times = 6;
         var servers = await Start("--bcrypt-cost=4");
         var auth = new Auth.AuthClient(servers[0].Channel);
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "r" }, cancellationToken: Stop);
-        await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, cancellationToken: Stop);
-        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Stop);
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "r" }, cancellationToken: Cancellation);
+        await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, cancellationToken: Cancellation);
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Cancellation);
 
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var refused = 0;
         var written = new int[servers.Length];
         var writers = servers.Select(Write).ToList();
         for (var i = 0; i < times; i++)
         {
             var before = refused;
-            await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
-            await Eventually.Holds("writes are refused", () => Task.FromResult(refused > before + 10), Generous, Stop);
-            await auth.AuthDisableAsync(new AuthDisableRequest(), await LogInAsRoot(servers[0], "r"), cancellationToken: Stop);
+            await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
+            await Eventually.Holds("writes are refused", () => Task.FromResult(refused > before + 10), Generous, Cancellation);
+            await auth.AuthDisableAsync(new AuthDisableRequest(), await LogInAsRoot(servers[0], "r"), cancellationToken: Cancellation);
             var then = written.ToArray();
-            await Eventually.Holds("everybody writes", () => Task.FromResult(written.Zip(then).All(static pair => pair.First > pair.Second)), Generous, Stop);
+            await Eventually.Holds("everybody writes", () => Task.FromResult(written.Zip(then).All(static pair => pair.First > pair.Second)), Generous, Cancellation);
         }
 
         await ending.CancelAsync();
@@ -62,9 +62,9 @@ public sealed class PostgresPitfallTests : PostgresTest
 
     /// <summary>A partitioned etcd member sent a watcher events that it had already received.</summary>
     [Fact]
-    public async Task Issue_15271_a_watch_that_moves_to_a_member_that_is_behind_hears_nothing_twice()
+    public async Task Issue_15271_a_watch_that_moves_to_a_lagging_member_gets_no_event_twice()
     {
-        await using var group = await PostgresGroup.Start(2, hasWires: true, Stop);
+        await using var group = await PostgresGroup.Start(2, hasWires: true, Cancellation);
         var (leader, behind) = (group.Servers[0], group.Servers[1]);
         var seen = await Put(leader, "k", "1");
         Assert.Equal("1", (await Get(behind, "k"))!.Value.ToStringUtf8());
@@ -78,11 +78,11 @@ public sealed class PostgresPitfallTests : PostgresTest
         }
 
         Assert.Equal("1", (await Get(behind, "k", isSerializable: true))!.Value.ToStringUtf8());
-        using var watch = new Watch.WatchClient(behind.Channel).Watch(cancellationToken: Stop);
+        using var watch = new Watch.WatchClient(behind.Channel).Watch(cancellationToken: Cancellation);
         await watch.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key, StartRevision = seen + 1, ProgressNotify = true } }, Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop) && watch.ResponseStream.Current.Created);
-        var next = watch.ResponseStream.MoveNext(Stop);
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key, StartRevision = seen + 1, ProgressNotify = true } }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation) && watch.ResponseStream.Current.Created);
+        var next = watch.ResponseStream.MoveNext(Cancellation);
         await Put(leader, "k", "11");
         Array.ForEach(wires, static wire => wire.Set(TcpProxy.Wire.Whole));
         Assert.True(await next);
@@ -91,7 +91,7 @@ public sealed class PostgresPitfallTests : PostgresTest
 
     /// <summary>A txn that read an old revision had a different result on etcd members that had already compacted it.</summary>
     [Fact]
-    public async Task Issue_18667_a_txn_that_reads_an_old_revision_comes_to_the_same_everywhere_beside_compactions()
+    public async Task Issue_18667_a_txn_that_reads_an_old_revision_has_one_result_on_all_members_during_compactions()
     {
         const int revisions = 200;
         var servers = await Start();
@@ -102,7 +102,7 @@ public sealed class PostgresPitfallTests : PostgresTest
 
         for (long compacted = 20; compacted <= revisions; compacted += 20)
         {
-            var compaction = new KV.KVClient(servers[compacted / 20 % Members].Channel).CompactAsync(new CompactionRequest { Revision = compacted }, cancellationToken: Stop).ResponseAsync;
+            var compaction = new KV.KVClient(servers[compacted / 20 % Members].Channel).CompactAsync(new CompactionRequest { Revision = compacted }, cancellationToken: Cancellation).ResponseAsync;
             await Task.WhenAll(servers.SelectMany(server => ((long[])[compacted - 5, compacted, compacted + 5]).Select(revision => Txn(server, revision))));
             await compaction;
             foreach (var server in servers)
@@ -127,7 +127,7 @@ public sealed class PostgresPitfallTests : PostgresTest
             };
             try
             {
-                await new KV.KVClient(server.Channel).TxnAsync(txn, cancellationToken: Stop);
+                await new KV.KVClient(server.Channel).TxnAsync(txn, cancellationToken: Cancellation);
                 return "";
             }
             catch (RpcException exception)
@@ -155,8 +155,8 @@ public sealed class PostgresPitfallTests : PostgresTest
             await Get(server, "last");
             var maintenance = new Maintenance.MaintenanceClient(server.Channel);
             states.Add((
-                (await maintenance.StatusAsync(new StatusRequest(), cancellationToken: Stop)).RaftAppliedIndex,
-                (await maintenance.HashKVAsync(new HashKVRequest { Revision = revision }, cancellationToken: Stop)).Hash));
+                (await maintenance.StatusAsync(new StatusRequest(), cancellationToken: Cancellation)).RaftAppliedIndex,
+                (await maintenance.HashKVAsync(new HashKVRequest { Revision = revision }, cancellationToken: Cancellation)).Hash));
         }
 
         Assert.Single(states.Distinct());

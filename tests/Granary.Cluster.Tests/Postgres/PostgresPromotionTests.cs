@@ -16,24 +16,24 @@ public sealed class PostgresPromotionTests : PostgresTest
     [Fact]
     public async Task Nothing_acknowledged_is_lost_when_a_standby_is_promoted()
     {
-        await using var standby = await Database.StartSynchronousStandby(Stop);
+        await using var standby = await Database.StartSynchronousStandby(Cancellation);
         var both = $"Host=127.0.0.1:{Database.Port},127.0.0.1:{standby.Port};Username=granary;Database=postgres";
         Server[] servers = [Over(both), Over(both)];
-        await servers[0].StartAgain(Stop);
-        await servers[1].StartAgain(Stop);
+        await servers[0].StartAgain(Cancellation);
+        await servers[1].StartAgain(Cancellation);
         var acknowledged = new ConcurrentDictionary<long, (string Key, string Value)>();
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var writers = Enumerable.Range(0, Writers).Select(Write).ToList();
         await Written();
 
-        await Database.Kill(Stop);
-        await standby.Promote(Stop);
+        await Database.Kill(Cancellation);
+        await standby.Promote(Cancellation);
         await Written();
 
         // Leader failover works on the new primary as it did on the old one.
-        var leader = await standby.IsLedBy(servers[0], Stop) ? servers[0] : servers[1];
-        Assert.True(await standby.IsLedBy(leader, Stop));
-        await leader.Kill(Stop);
+        var leader = await standby.IsLedBy(servers[0], Cancellation) ? servers[0] : servers[1];
+        Assert.True(await standby.IsLedBy(leader, Cancellation));
+        await leader.Kill(Cancellation);
         await Written();
         await ending.CancelAsync();
         await Task.WhenAll(writers);
@@ -42,14 +42,14 @@ public sealed class PostgresPromotionTests : PostgresTest
         foreach (var (revision, (key, value)) in acknowledged)
         {
             var range = await new KV.KVClient(survivor.Channel).RangeAsync(
-                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Revision = revision }, cancellationToken: Stop);
+                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Revision = revision }, cancellationToken: Cancellation);
             Assert.Equal((revision, value), (range.Kvs[0].ModRevision, range.Kvs[0].Value.ToStringUtf8()));
         }
 
         Task Written()
         {
             var before = acknowledged.Count;
-            return Eventually.Holds("there are writes again", () => Task.FromResult(acknowledged.Count > before + WritesBetween), Generous, Stop);
+            return Eventually.Holds("there are writes again", () => Task.FromResult(acknowledged.Count > before + WritesBetween), Generous, Cancellation);
         }
 
         async Task Write(int writer)
@@ -66,7 +66,7 @@ public sealed class PostgresPromotionTests : PostgresTest
                 catch (RpcException)
                 {
                     target++;
-                    await Task.Delay(TimeSpan.FromMilliseconds(20), Stop);
+                    await Task.Delay(TimeSpan.FromMilliseconds(20), Cancellation);
                 }
             }
         }

@@ -9,7 +9,7 @@ public abstract class PostgresTest : ClusterTest, IAsyncLifetime
 
     protected PostgresServer Database { get; private set; } = null!;
 
-    public async ValueTask InitializeAsync() => Database = await PostgresServer.Start(Stop);
+    public async ValueTask InitializeAsync() => Database = await PostgresServer.Start(Cancellation);
 
     public async ValueTask DisposeAsync()
     {
@@ -30,7 +30,7 @@ public abstract class PostgresTest : ClusterTest, IAsyncLifetime
     protected async Task<Server> Leader(int? port, params string[] flags)
     {
         var server = NotStarted(port, flags);
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         return server;
     }
 
@@ -56,7 +56,7 @@ public abstract class PostgresTest : ClusterTest, IAsyncLifetime
             try
             {
                 // A follower serves requests too, so a response alone proves nothing.
-                return await Database.IsLedBy(server, Stop) && await Get(server, "leads") is null;
+                return await Database.IsLedBy(server, Cancellation) && await Get(server, "leads") is null;
             }
             catch (RpcException)
             {
@@ -64,9 +64,9 @@ public abstract class PostgresTest : ClusterTest, IAsyncLifetime
             }
         },
         Generous,
-        Stop);
+        Cancellation);
 
-    protected async Task<long> Scalar(string sql) => (long)(await Database.Execute(sql, Stop))!;
+    protected async Task<long> Scalar(string sql) => (long)(await Database.Execute(sql, Cancellation))!;
 
     /// <summary>From now on, the table <c>appends</c> records the value of synchronous_commit with which the first segment of the log is written.</summary>
     protected Task RecordSynchronousCommit() => Database.Execute(
@@ -75,5 +75,5 @@ public abstract class PostgresTest : ClusterTest, IAsyncLifetime
         CREATE FUNCTION record_append() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO public.appends VALUES (current_setting('synchronous_commit')); RETURN NULL; END $$;
         CREATE TRIGGER record_append AFTER INSERT ON granary.log EXECUTE FUNCTION record_append()
         """,
-        Stop);
+        Cancellation);
 }

@@ -13,13 +13,13 @@ public sealed class FollowerCompactionTests : RaftTest
     public async Task The_follower_responds_after_its_own_removal_also_if_the_revision_is_already_compacted(Product product)
     {
         var group = NewGroup(product);
-        await group.Found(3, Stop);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        await group.Found(3, Cancellation);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var follower = AnyBut(group, leader);
-        await follower.Kill(Stop);
+        await follower.Kill(Cancellation);
         follower.Flags.Add("--experimental-compaction-batch-limit=2");
         follower.Flags.Add("--experimental-compaction-sleep-interval=100ms");
-        await follower.StartAgain(Stop);
+        await follower.StartAgain(Cancellation);
         await Write(follower, "ready");
         var first = await Put(leader, "key", "");
 
@@ -38,8 +38,8 @@ public sealed class FollowerCompactionTests : RaftTest
         (await Task.WhenAll(Enumerable.Range(0, Versions).Select(_ => Write(server, "key")))).Max();
 
     private static async Task Compact(Server server, long revision, bool physical) => await new KV.KVClient(server.Channel).CompactAsync(
-        new CompactionRequest { Revision = revision, Physical = physical }, deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
+        new CompactionRequest { Revision = revision, Physical = physical }, deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
 
     private static Task<double?> RemovedVersions(Server server) =>
-        RaftGroup.Metric(server, "etcd_debugging_mvcc_db_compaction_keys_total", Stop);
+        RaftGroup.Metric(server, "etcd_debugging_mvcc_db_compaction_keys_total", Cancellation);
 }

@@ -23,14 +23,14 @@ public sealed class GrowthTests : RaftTest
         var revisions = (await Task.WhenAll(writers)).SelectMany(static own => own).Order().ToList();
 
         // Each member forwards a write to the other.
-        await second.StartAgain(Stop);
+        await second.StartAgain(Cancellation);
         revisions.Add(await Put(second, "a", ""));
         await Etcdctl(first, "move-leader", await IdOf(second));
         revisions.Add(await Put(first, "a", ""));
         Assert.Equal(revisions, await watch.RevisionsThrough(revisions[^1]));
         await AssertEqualReplicas(first, second);
         Assert.DoesNotContain(" fail: ", first.Log, StringComparison.Ordinal);
-        Assert.Equal(0, await first.Stop(Stop));
+        Assert.Equal(0, await first.Stop(Cancellation));
     }
 
     [Fact]
@@ -41,10 +41,10 @@ public sealed class GrowthTests : RaftTest
         var cluster = new Protos.Cluster.ClusterClient(first.Channel);
         var self = Assert.Single(await MembersOf(first));
         var add = new MemberAddRequest { PeerURLs = { $"http://127.0.0.1:{LoopbackPorts.Take()}" }, IsLearner = true };
-        var adding = cluster.MemberAddAsync(add, deadline: DateTime.UtcNow + Generous, cancellationToken: Stop).ResponseAsync;
+        var adding = cluster.MemberAddAsync(add, deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation).ResponseAsync;
         while (!adding.IsCompleted)
         {
-            var updated = await cluster.MemberUpdateAsync(new() { ID = self.ID, PeerURLs = { self.PeerURLs } }, cancellationToken: Stop);
+            var updated = await cluster.MemberUpdateAsync(new() { ID = self.ID, PeerURLs = { self.PeerURLs } }, cancellationToken: Cancellation);
             Assert.Equal(self.PeerURLs, updated.Members.Single(member => member.ID == self.ID).PeerURLs);
         }
 
@@ -57,14 +57,14 @@ public sealed class GrowthTests : RaftTest
         var first = (await Found(1, "--bcrypt-cost=4")).Servers[0];
         await Etcdctl(first, "user", "add", "root:r");
         await Etcdctl(first, "auth", "enable");
-        var call = new CallOptions(await LogInAsRoot(first, "r"), cancellationToken: Stop);
+        var call = new CallOptions(await LogInAsRoot(first, "r"), cancellationToken: Cancellation);
         var (kv, key) = (new KV.KVClient(first.Channel), ByteString.CopyFromUtf8("a"));
         var lease = await new Lease.LeaseClient(first.Channel).LeaseGrantAsync(new() { TTL = 5 }, call);
         await kv.PutAsync(new() { Key = key, Lease = lease.ID }, call);
 
         var add = new MemberAddRequest { PeerURLs = { $"http://127.0.0.1:{LoopbackPorts.Take()}" }, IsLearner = true };
         Assert.Equal(2, (await new Protos.Cluster.ClusterClient(first.Channel).MemberAddAsync(add, call)).Members.Count);
-        await Eventually.Holds("the key expires", async () => (await kv.RangeAsync(new() { Key = key }, call)).Count == 0, Generous, Stop);
+        await Eventually.Holds("the key expires", async () => (await kv.RangeAsync(new() { Key = key }, call)).Count == 0, Generous, Cancellation);
     }
 
     [Fact]
@@ -73,8 +73,8 @@ public sealed class GrowthTests : RaftTest
         var group = NewGroup();
         var first = group.Prepare(1)[0];
         first.Flags.Add($"--listen-orleans-url=http://127.0.0.2:{LoopbackPorts.Take()}");
-        await first.StartAgain(Stop);
-        var second = await group.Grow(Stop);
+        await first.StartAgain(Cancellation);
+        var second = await group.Grow(Cancellation);
         await Logs(first, "restarting the server");
         await Write(second, "a", "1");
         Assert.Equal("1", await Read(first, "a"));

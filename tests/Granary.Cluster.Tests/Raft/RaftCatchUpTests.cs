@@ -12,14 +12,14 @@ public sealed class RaftCatchUpTests : RaftTest
     public async Task A_running_member_that_lags_beyond_the_trimmed_log_loads_a_snapshot_while_writes_continue()
     {
         var group = await Found(3, SmallLog);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var lagging = AnyBut(group, leader);
         var process = lagging.ProcessId;
         group.PeerWireOf(lagging).Set(TcpProxy.Wire.Cut);
         await WriteMebibytes(leader, "large", 24);
-        await Eventually.Holds("the log is trimmed", async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Stop) < 8 << 20, Generous, Stop);
+        await Eventually.Holds("the log is trimmed", async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Cancellation) < 8 << 20, Generous, Cancellation);
         using var http = new HttpClient();
-        var lags = await http.GetFromJsonAsync<Dictionary<ulong, long>>($"{leader.Address}/console/lag", Stop);
+        var lags = await http.GetFromJsonAsync<Dictionary<ulong, long>>($"{leader.Address}/console/lag", Cancellation);
         Assert.Equal(0, lags![(await StatusOf(leader)).Header.MemberId]);
         Assert.InRange(lags.GetValueOrDefault((await StatusOf(lagging)).Header.MemberId, long.MaxValue), 24, long.MaxValue);
 
@@ -41,9 +41,9 @@ public sealed class RaftCatchUpTests : RaftTest
     public async Task One_snapshot_suffices_although_many_times_the_log_is_written_during_its_transfer(bool isNewMember)
     {
         var group = await Found(3, "--raft-log-bytes=200000");
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var lagging = isNewMember ? group.PrepareReadReplica() : AnyBut(group, leader);
-        await lagging.Kill(Stop);
+        await lagging.Kill(Cancellation);
         await WriteMebibytes(leader, "large", 64);
         var paused = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         lagging.OnLogLine = line =>
@@ -55,8 +55,8 @@ public sealed class RaftCatchUpTests : RaftTest
             }
         };
 
-        var starting = lagging.StartAgain(Stop);
-        await paused.Task.WaitAsync(Generous, Stop);
+        var starting = lagging.StartAgain(Cancellation);
+        await paused.Task.WaitAsync(Generous, Cancellation);
         await WriteMebibytes(leader, "meanwhile", 16);
         Signals.Send(lagging.ProcessId, Signals.Continue);
 
@@ -69,7 +69,7 @@ public sealed class RaftCatchUpTests : RaftTest
     public async Task Across_a_snapshot_a_watch_resumes_from_history_or_is_canceled_as_compacted()
     {
         var group = await Found(3, SmallLog);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var lagging = AnyBut(group, leader);
         using var watch = await OpenWatch.Start(lagging, "a");
 
@@ -85,8 +85,8 @@ public sealed class RaftCatchUpTests : RaftTest
         Assert.Equal([live], await next.RevisionsThrough(live));
         Assert.Equal(2, lagging.Log.Split("Loaded the snapshot").Length - 1);
 
-        await lagging.Kill(Stop);
-        await lagging.StartAgain(Stop);
+        await lagging.Kill(Cancellation);
+        await lagging.StartAgain(Cancellation);
         await AssertEqualReplicas(group.Servers);
 
         async Task<long> Miss(bool compacts)
@@ -99,8 +99,8 @@ public sealed class RaftCatchUpTests : RaftTest
                 await Etcdctl(leader, "compaction", "--physical", $"{revision + 1}");
             }
 
-            Task<double?> LogBytes() => RaftGroup.Metric(leader, "granary_raft_log_bytes", Stop);
-            await Eventually.Holds("the log is trimmed", async () => await LogBytes() < 20 << 20, Generous, Stop);
+            Task<double?> LogBytes() => RaftGroup.Metric(leader, "granary_raft_log_bytes", Cancellation);
+            await Eventually.Holds("the log is trimmed", async () => await LogBytes() < 20 << 20, Generous, Cancellation);
             group.PeerWireOf(lagging).Set(TcpProxy.Wire.Whole);
             await Read(lagging, "a");
             return revision;
@@ -111,14 +111,14 @@ public sealed class RaftCatchUpTests : RaftTest
     public async Task A_restarted_member_serves_the_snapshot_that_its_quorum_depends_on()
     {
         var group = await Found(3, SmallLog);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var lagging = AnyBut(group, leader);
-        await lagging.Kill(Stop);
+        await lagging.Kill(Cancellation);
         await WriteMebibytes(leader, "large", 16);
-        await Eventually.Holds("the log is trimmed", async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Stop) < 8 << 20, Generous, Stop);
+        await Eventually.Holds("the log is trimmed", async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Cancellation) < 8 << 20, Generous, Cancellation);
 
-        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
-        await Task.WhenAll(leader.StartAgain(Stop), lagging.StartAgain(Stop));
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Cancellation)));
+        await Task.WhenAll(leader.StartAgain(Cancellation), lagging.StartAgain(Cancellation));
         await AssertEqualReplicas(leader, lagging);
         Assert.Contains("Loaded the snapshot", lagging.Log, StringComparison.Ordinal);
     }
@@ -127,11 +127,11 @@ public sealed class RaftCatchUpTests : RaftTest
     public async Task A_member_catches_up_over_a_link_that_needs_longer_than_the_election_timeout_for_one_entry()
     {
         var group = await Found(3);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var slow = AnyBut(group, leader);
         group.PeerWireOf(slow).Set(TcpProxy.Wire.Trickling);
         await WriteMebibytes(leader, "large", 1);
-        await Eventually.Holds("it has the value", async () => await Get(slow, "large0", isSerializable: true) is not null, 2 * Generous, Stop);
+        await Eventually.Holds("it has the value", async () => await Get(slow, "large0", isSerializable: true) is not null, 2 * Generous, Cancellation);
     }
 
     [Fact]
@@ -140,8 +140,8 @@ public sealed class RaftCatchUpTests : RaftTest
         var group = await Found(1, "--engine=raft", SmallLog);
         var source = group.Servers[0];
         await WriteMebibytes(source, "large", 160);
-        var growing = group.Grow(Stop);
-        await Eventually.Holds("there is a second member", () => Task.FromResult(group.Servers.Count == 2), Generous, Stop);
+        var growing = group.Grow(Cancellation);
+        await Eventually.Holds("there is a second member", () => Task.FromResult(group.Servers.Count == 2), Generous, Cancellation);
         var joiner = group.Servers[1];
         await Logs(joiner, "Receiving a snapshot");
         group.PeerWireOf(source).Set(TcpProxy.Wire.Cut);
@@ -159,12 +159,12 @@ public sealed class RaftCatchUpTests : RaftTest
         var group = await Found(3, SmallLog);
         var member = group.Servers[0];
         await WriteMebibytes(member, "large", 8);
-        await member.Stop(Stop);
+        await member.Stop(Cancellation);
         Directory.Delete(Path.Combine(member.DataDirectory, "store"), recursive: true);
-        await member.StartAgain(Stop);
+        await member.StartAgain(Cancellation);
         await AssertEqualReplicas(group.Servers);
 
-        await member.Stop(Stop);
+        await member.Stop(Cancellation);
         Directory.Delete(Path.Combine(member.DataDirectory, "raft", "journal"), recursive: true);
         await AssertRefused(member, "has lost its votes");
     }
@@ -175,30 +175,30 @@ public sealed class RaftCatchUpTests : RaftTest
         var group = NewGroup(SmallLog);
         var witness = group.Prepare(3)[2];
         witness.Flags.Add("--witness");
-        await group.StartAll(Stop);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        await group.StartAll(Cancellation);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var lagging = AnyBut(group, leader, witness);
         Assert.False(Directory.Exists(Path.Combine(witness.DataDirectory, "store")));
         Assert.Empty((await MembersOf(leader)).Single(member => member.Name == witness.MemberName).ClientURLs);
-        Assert.Contains("witness", (await Tool.Granary(Stop, "status", "--endpoint", leader.Endpoint)).Output, StringComparison.Ordinal);
+        Assert.Contains("witness", (await Tool.Granary(Cancellation, "status", "--endpoint", leader.Endpoint)).Output, StringComparison.Ordinal);
 
         // More than a member with a replica would keep.
-        await lagging.Kill(Stop);
+        await lagging.Kill(Cancellation);
         await WriteMebibytes(leader, "large", 10);
         await Write(leader, "newest", "1");
-        await leader.Kill(Stop);
-        await lagging.StartAgain(Stop);
+        await leader.Kill(Cancellation);
+        await lagging.StartAgain(Cancellation);
         Assert.Equal("1", await Read(lagging, "newest"));
         Assert.Contains("Transferring the leadership", witness.Log, StringComparison.Ordinal);
 
-        await leader.StartAgain(Stop);
-        Assert.Equal(0, await witness.Stop(Stop));
+        await leader.StartAgain(Cancellation);
+        Assert.Equal(0, await witness.Stop(Cancellation));
         await AssertEqualReplicas(leader, lagging);
         witness.Flags.Remove("--witness");
         await AssertRefused(witness, "belongs to a witness");
 
         // The refused start has left nothing that keeps the witness out.
         witness.Flags.Add("--witness");
-        await witness.StartAgain(Stop);
+        await witness.StartAgain(Cancellation);
     }
 }

@@ -14,19 +14,19 @@ public sealed class RaftFailoverTests : RaftTest
             await Write(server, server.MemberName, "1");
         }
 
-        var leader = await group.AwaitLeader(Generous, Stop);
-        await leader.Kill(Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
+        await leader.Kill(Cancellation);
         var survivor = AnyBut(group, leader);
         await Write(survivor, "after", "2");
         Assert.Equal("1", await Read(survivor, leader.MemberName));
 
-        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
-        await group.StartAll(Stop);
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Cancellation)));
+        await group.StartAll(Cancellation);
         Assert.Equal("2", await Read(leader, "after"));
         await AssertEqualReplicas(group.Servers);
 
-        Assert.All(await Task.WhenAll(group.Servers.Select(static server => server.Stop(Stop))), static exitCode => Assert.Equal(0, exitCode));
-        var check = await Tool.Granary(Stop, "check", leader.DataDirectory);
+        Assert.All(await Task.WhenAll(group.Servers.Select(static server => server.Stop(Cancellation))), static exitCode => Assert.Equal(0, exitCode));
+        var check = await Tool.Granary(Cancellation, "check", leader.DataDirectory);
         Assert.Contains("log: a Raft journal", check.Output, StringComparison.Ordinal);
         Assert.Equal(0, check.ExitCode);
     }
@@ -37,8 +37,8 @@ public sealed class RaftFailoverTests : RaftTest
     {
         // The heartbeat interval also separates the candidates, which on a busy machine could split the vote.
         var group = await Found(3, "--election-timeout=50000", "--heartbeat-interval=2000");
-        var leader = await group.AwaitLeader(Generous, Stop);
-        await leader.Kill(Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
+        await leader.Kill(Cancellation);
         await Put(AnyBut(group, leader), "a", "1", deadline: TimeSpan.FromSeconds(40));
     }
 
@@ -48,13 +48,13 @@ public sealed class RaftFailoverTests : RaftTest
     public async Task Leadership_moves_on_request_and_at_a_shutdown_without_the_election_timeout()
     {
         var group = await Found(3, "--election-timeout=50000");
-        var first = await group.AwaitLeader(Generous, Stop);
+        var first = await group.AwaitLeader(Generous, Cancellation);
         var second = AnyBut(group, first);
         await Etcdctl(first, "move-leader", await IdOf(second));
-        Assert.Same(second, await group.AwaitLeader(Generous, Stop));
+        Assert.Same(second, await group.AwaitLeader(Generous, Cancellation));
 
-        Assert.Equal(0, await second.Stop(Stop));
-        await group.AwaitLeader(TimeSpan.FromSeconds(40), Stop);
+        Assert.Equal(0, await second.Stop(Cancellation));
+        await group.AwaitLeader(TimeSpan.FromSeconds(40), Cancellation);
         await Write(first, "a");
         Assert.DoesNotContain(" fail: ", group.Logs, StringComparison.Ordinal);
     }
@@ -72,7 +72,7 @@ public sealed class RaftFailoverTests : RaftTest
         await AssertServesNoStaleRead(leader);
 
         // The others declare its silo dead, which it learns when the partition ends.
-        await Eventually.Holds("its silo is declared dead", async () => await RaftGroup.Metric(other, "granary_raft_silos", Stop) == 2, 2 * Generous, Stop);
+        await Eventually.Holds("its silo is declared dead", async () => await RaftGroup.Metric(other, "granary_raft_silos", Cancellation) == 2, 2 * Generous, Cancellation);
         group.Heal();
         await Logs(leader, "restarting the server");
         Assert.Equal("new", await Read(leader, "a"));
@@ -85,9 +85,9 @@ public sealed class RaftFailoverTests : RaftTest
     public async Task A_leader_to_which_no_follower_can_connect_hands_over()
     {
         var group = await Found(3);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         group.PeerWireOf(leader).Set(TcpProxy.Wire.Silent);
-        await Eventually.Holds("another member is the leader", async () => await group.Leader(Stop) is { } next && next != leader, Generous, Stop);
+        await Eventually.Holds("another member is the leader", async () => await group.Leader(Cancellation) is { } next && next != leader, Generous, Cancellation);
         await Write(AnyBut(group, leader), "a");
     }
 
@@ -125,9 +125,9 @@ public sealed class RaftFailoverTests : RaftTest
     public async Task Founders_get_the_IDs_that_etcd_derives_from_the_same_flags()
     {
         var etcd = NewGroup(Product.Etcd, "--initial-cluster-token=blue", "--election-timeout=1000");
-        await etcd.Found(3, Stop);
+        await etcd.Found(3, Cancellation);
         var (cluster, members) = ((await StatusOf(etcd.Servers[0])).Header.ClusterId, await MembersOf(etcd.Servers[0]));
-        await Task.WhenAll(etcd.Servers.Select(static server => server.Kill(Stop)));
+        await Task.WhenAll(etcd.Servers.Select(static server => server.Kill(Cancellation)));
 
         var granary = NewGroup();
         foreach (var (server, model) in granary.Prepare(3).Zip(etcd.Servers))
@@ -135,7 +135,7 @@ public sealed class RaftFailoverTests : RaftTest
             model.Flags.ToList().ForEach(server.Flags.Add);
         }
 
-        await granary.StartAll(Stop);
+        await granary.StartAll(Cancellation);
         Assert.Equal(cluster, (await StatusOf(granary.Servers[0])).Header.ClusterId);
         Assert.Equal(members.Select(static member => (member.ID, member.Name)), (await MembersOf(granary.Servers[0])).Select(static member => (member.ID, member.Name)));
     }
@@ -144,7 +144,7 @@ public sealed class RaftFailoverTests : RaftTest
     {
         Assert.Equal("old", (await Get(replaced, "a", isSerializable: true))!.Value.ToStringUtf8());
         var read = new KV.KVClient(replaced.Channel)
-            .RangeAsync(new RangeRequest { Key = Utf8Text.Bytes("a") }, deadline: DateTime.UtcNow.AddSeconds(3), cancellationToken: Stop);
+            .RangeAsync(new RangeRequest { Key = Utf8Text.Bytes("a") }, deadline: DateTime.UtcNow.AddSeconds(3), cancellationToken: Cancellation);
         Assert.Equal(StatusCode.DeadlineExceeded, (await Assert.ThrowsAsync<RpcException>(() => read.ResponseAsync)).StatusCode);
     }
 
@@ -154,15 +154,15 @@ public sealed class RaftFailoverTests : RaftTest
         var group = NewGroup(flags);
         var leader = group.Prepare(3)[0];
         leader.Flags.Add("--election-timeout=30000");
-        await group.StartAll(Stop);
-        if (await group.AwaitLeader(Generous, Stop) is var first && first != leader)
+        await group.StartAll(Cancellation);
+        if (await group.AwaitLeader(Generous, Cancellation) is var first && first != leader)
         {
             await Etcdctl(first, "move-leader", await IdOf(leader));
         }
 
         await Write(leader, "a", "old");
         Assert.Equal("old", await Read(leader, "a"));
-        Assert.Same(leader, await group.Leader(Stop));
+        Assert.Same(leader, await group.Leader(Cancellation));
         return (group, leader);
     }
 }

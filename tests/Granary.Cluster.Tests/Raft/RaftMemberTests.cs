@@ -15,7 +15,7 @@ public sealed class RaftMemberTests : RaftTest
         await Write(first, "a", "1");
         var (header, process) = ((await StatusOf(first)).Header, first.ProcessId);
         using var probe = new TcpClient();
-        await Assert.ThrowsAsync<SocketException>(async () => await probe.ConnectAsync("127.0.0.1", new Uri(first.PeerAddress).Port, Stop));
+        await Assert.ThrowsAsync<SocketException>(async () => await probe.ConnectAsync("127.0.0.1", new Uri(first.PeerAddress).Port, Cancellation));
 
         var second = group.PrepareJoiner();
         Assert.Contains($"{second.MemberName}={group.PeerUrlOf(second)}", await Add(group, first, second, "--learner"), StringComparison.Ordinal);
@@ -24,20 +24,20 @@ public sealed class RaftMemberTests : RaftTest
         var learner = (await MembersOf(first)).Single(static member => member.IsLearner).ID.ToString("x", CultureInfo.InvariantCulture);
         await AssertFails("can only promote a learner member which is in sync with leader", first, "member", "promote", learner);
 
-        await second.StartAgain(Stop);
+        await second.StartAgain(Cancellation);
         Assert.True((await StatusOf(second)).IsLearner);
 
         // On a busy machine the learner can be too slow to report its progress, which kubeadm also retries.
         await Eventually.Holds(
-            "the learner is promoted", async () => !(await Tool.Etcdctl(first, Stop, "member", "promote", learner)).Error.Contains("in sync", StringComparison.Ordinal), Generous, Stop);
-        await Eventually.Holds("it votes", async () => await RaftGroup.Metric(first, "granary_raft_voters", Stop) == 2, Generous, Stop);
-        await Eventually.Holds("it knows of its promotion", async () => !(await StatusOf(second)).IsLearner, Generous, Stop);
+            "the learner is promoted", async () => !(await Tool.Etcdctl(first, Cancellation, "member", "promote", learner)).Error.Contains("in sync", StringComparison.Ordinal), Generous, Cancellation);
+        await Eventually.Holds("it votes", async () => await RaftGroup.Metric(first, "granary_raft_voters", Cancellation) == 2, Generous, Cancellation);
+        await Eventually.Holds("it knows of its promotion", async () => !(await StatusOf(second)).IsLearner, Generous, Cancellation);
         Assert.Equal(("1", "2"), (await Read(second, "a"), await Read(second, "b")));
         Assert.Equal((header.ClusterId, header.MemberId, process), ((await StatusOf(second)).Header.ClusterId, (await StatusOf(first)).Header.MemberId, first.ProcessId));
 
         // Its flags are still those of a single server.
-        await first.Kill(Stop);
-        await first.StartAgain(Stop);
+        await first.Kill(Cancellation);
+        await first.StartAgain(Cancellation);
         await AssertEqualReplicas(first, second);
     }
 
@@ -46,26 +46,26 @@ public sealed class RaftMemberTests : RaftTest
     public async Task A_removed_leader_exits_and_stays_out_until_it_is_added_again()
     {
         var group = await Found(3);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var other = AnyBut(group, leader);
         await Write(leader, "a", "1");
         await Etcdctl(leader, "member", "remove", await IdOf(leader));
-        Assert.Equal(CannotWrite, await leader.Ended("its removal", Stop));
+        Assert.Equal(CannotWrite, await leader.Ended("its removal", Cancellation));
         Assert.Equal(2, (await MembersOf(other)).Count);
 
         await AssertRefused(leader, "permanently removed", $"etcdctl member add {leader.MemberName} --peer-urls={group.PeerUrlOf(leader)}");
         Directory.Delete(leader.DataDirectory, recursive: true);
         await AssertRefused(leader, "permanently removed");
-        await group.Readmit(leader, Stop);
+        await group.Readmit(leader, Cancellation);
         Assert.Equal("1", await Read(leader, "a"));
 
         // Down to one, each time without the leader.
         for (var left = 2; left > 0; left--)
         {
-            leader = await group.AwaitLeader(Generous, Stop);
+            leader = await group.AwaitLeader(Generous, Cancellation);
             other = group.Servers.First(server => server != leader && server.IsRunning);
             await Etcdctl(other, "member", "remove", await IdOf(leader));
-            await leader.Ended("its removal", Stop);
+            await leader.Ended("its removal", Cancellation);
             Assert.Equal(left, (await MembersOf(other)).Count);
         }
 
@@ -80,17 +80,17 @@ public sealed class RaftMemberTests : RaftTest
         var group = await Found(3);
         var (victim, id) = (group.Servers[0], await IdOf(group.Servers[0]));
         await Write(victim, "a", "1");
-        await victim.Kill(Stop);
+        await victim.Kill(Cancellation);
         Directory.Delete(victim.DataDirectory, recursive: true);
         await AssertRefused(victim, "has already been bootstrapped", $"etcdctl member remove {id}", "--initial-cluster-state=existing");
 
-        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Cancellation)));
         var refusal = AssertRefused(victim, "has already been bootstrapped");
-        await Eventually.Holds("it has founded again", () => Task.FromResult(Directory.Exists(Path.Combine(victim.DataDirectory, "raft"))), Generous, Stop);
-        await Task.WhenAll(group.Servers.Skip(1).Select(static server => server.StartAgain(Stop)));
+        await Eventually.Holds("it has founded again", () => Task.FromResult(Directory.Exists(Path.Combine(victim.DataDirectory, "raft"))), Generous, Cancellation);
+        await Task.WhenAll(group.Servers.Skip(1).Select(static server => server.StartAgain(Cancellation)));
         await refusal;
 
-        await group.Readmit(victim, Stop);
+        await group.Readmit(victim, Cancellation);
         Assert.Equal("1", await Read(victim, "a"));
         Assert.NotEqual(id, await IdOf(victim));
     }
@@ -111,20 +111,20 @@ public sealed class RaftMemberTests : RaftTest
     public async Task Changes_that_endanger_the_quorum_get_the_errors_of_etcd(Product product)
     {
         var group = NewGroup(product);
-        await group.Found(3, Stop);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        await group.Found(3, Cancellation);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var down = AnyBut(group, leader);
         var (downId, upId) = (await IdOf(down), await IdOf(AnyBut(group, leader, down)));
         await AssertFails("member not found", leader, "member", "update", "1234", "--peer-urls=http://127.0.0.1:1");
         await AssertFails("Peer URLs already exists", leader, "member", "update", downId, $"--peer-urls={group.PeerUrlOf(leader)}");
         await AssertFails("can only promote a learner member", leader, "member", "promote", downId);
 
-        await down.Kill(Stop);
+        await down.Kill(Cancellation);
         await Eventually.Holds(
             "the leader has noticed",
-            async () => product == Product.Etcd ? leader.Log.Contains("peer became inactive", StringComparison.Ordinal) : await RaftGroup.Metric(leader, "granary_raft_active_voters", Stop) == 2,
+            async () => product == Product.Etcd ? leader.Log.Contains("peer became inactive", StringComparison.Ordinal) : await RaftGroup.Metric(leader, "granary_raft_active_voters", Cancellation) == 2,
             Generous,
-            Stop);
+            Cancellation);
         await AssertFails("unhealthy cluster", leader, "member", "add", "fourth", "--peer-urls=http://127.0.0.1:1");
         await AssertFails("unhealthy cluster", leader, "member", "remove", upId);
         await Etcdctl(leader, "member", "remove", downId);
@@ -138,7 +138,7 @@ public sealed class RaftMemberTests : RaftTest
         var group = await Found(3, "--strict-reconfig-check=false");
         var (mover, other) = (group.Servers[0], group.Servers[1]);
         var (id, url) = (await IdOf(mover), $"http://127.0.0.1:{LoopbackPorts.Take()}");
-        await mover.Stop(Stop);
+        await mover.Stop(Cancellation);
         await Write(other, "a", "1");
 
         // Without the strict check, a member can be added while another is down. It does not count toward the quorum before it starts.
@@ -146,8 +146,8 @@ public sealed class RaftMemberTests : RaftTest
         await Etcdctl(other, "member", "update", id, $"--peer-urls={url}");
         mover.Flags.Add($"--listen-peer-urls={url}");
         mover.Flags.Add($"--initial-advertise-peer-urls={url}");
-        await mover.StartAgain(Stop);
-        await other.Kill(Stop);
+        await mover.StartAgain(Cancellation);
+        await other.Kill(Cancellation);
         await Write(mover, "b");
         Assert.Equal("1", await Read(mover, "a"));
     }
@@ -157,7 +157,7 @@ public sealed class RaftMemberTests : RaftTest
 
     private static async Task AssertFails(string error, Server server, params string[] arguments)
     {
-        var run = await Tool.Etcdctl(server, Stop, arguments);
+        var run = await Tool.Etcdctl(server, Cancellation, arguments);
         Assert.NotEqual(0, run.ExitCode);
         Assert.Contains(error, run.Error, StringComparison.Ordinal);
     }

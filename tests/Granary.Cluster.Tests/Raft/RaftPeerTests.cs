@@ -18,8 +18,8 @@ public sealed class RaftPeerTests : RaftTest
             new List<string> { $"--peer-cert-file={certificate}", $"--peer-key-file={key}", $"--peer-trusted-ca-file={authority.CertificateFile}" }.ForEach(server.Flags.Add);
         }
 
-        var stranger = servers[2].StartAgain(Stop);
-        await Task.WhenAll(servers.Take(2).Select(static server => server.StartAgain(Stop)));
+        var stranger = servers[2].StartAgain(Cancellation);
+        await Task.WhenAll(servers.Take(2).Select(static server => server.StartAgain(Cancellation)));
         await Write(servers[0], "a", "1");
         await Write(servers[1], "b", "2");
         await Logs(servers[0], "issuer: CN=strangers");
@@ -39,8 +39,8 @@ public sealed class RaftPeerTests : RaftTest
         foreach (var bytes in (byte[][])[[], [.. "G"u8], [.. "GET /members HTTP/1.1\r\n\r\n"u8], [.. "GRANARY RAFT 1\0"u8], [.. "GRANARY RAFT 1\u0001"u8, .. new byte[64]]])
         {
             using var foreign = new TcpClient();
-            await foreign.ConnectAsync("127.0.0.1", new Uri(group.Servers[0].PeerAddress).Port, Stop);
-            await foreign.GetStream().WriteAsync(bytes, Stop);
+            await foreign.ConnectAsync("127.0.0.1", new Uri(group.Servers[0].PeerAddress).Port, Cancellation);
+            await foreign.GetStream().WriteAsync(bytes, Cancellation);
         }
 
         await Write(group.Servers[1], "a");
@@ -55,8 +55,8 @@ public sealed class RaftPeerTests : RaftTest
         var servers = group.Prepare(3);
         var hosts = Path.Combine(servers[0].Home, "hosts");
         var resolvers = Path.Combine(servers[0].Home, "nsswitch.conf");
-        await File.WriteAllTextAsync(hosts, "", Stop);
-        await File.WriteAllTextAsync(resolvers, "hosts: files\n", Stop);
+        await File.WriteAllTextAsync(hosts, "", Cancellation);
+        await File.WriteAllTextAsync(resolvers, "hosts: files\n", Cancellation);
         foreach (var server in servers)
         {
             server.Launcher = ["unshare", "--mount", "sh", "-c", "mount --bind \"$0\" /etc/hosts && mount --bind \"$1\" /etc/nsswitch.conf && shift && exec \"$@\"", hosts, resolvers];
@@ -64,29 +64,29 @@ public sealed class RaftPeerTests : RaftTest
             server.Flags.Add($"--initial-advertise-peer-urls={UrlOf(server)}");
         }
 
-        var starting = group.StartAll(Stop);
+        var starting = group.StartAll(Cancellation);
         await Logs(servers[0], "does not resolve to an address");
         await WriteHosts("127.0.0.1");
         await starting;
         await Write(servers[0], "a", "1");
 
         // The member moves before its name does, as a rescheduled pod may.
-        await servers[0].Kill(Stop);
+        await servers[0].Kill(Cancellation);
         var port = new Uri(servers[0].PeerAddress).Port;
         servers[0].Flags.Add($"--listen-peer-urls=http://127.0.0.1:{port},http://127.0.0.2:{port}");
-        await servers[0].StartAgain(Stop);
+        await servers[0].StartAgain(Cancellation);
         await WriteHosts("127.0.0.2");
         await Logs(servers[0], "no longer resolves to 127.0.0.1");
         await Write(servers[0], "b");
 
-        await servers[0].Kill(Stop);
+        await servers[0].Kill(Cancellation);
         servers[0].Flags.Add($"--listen-peer-urls=http://127.0.0.2:{port}");
-        await servers[0].StartAgain(Stop);
-        await servers[1].Kill(Stop);
+        await servers[0].StartAgain(Cancellation);
+        await servers[1].Kill(Cancellation);
         await AssertEqualReplicas(servers[0], servers[2]);
 
         static string UrlOf(Server server) => $"http://{server.MemberName}.test:{new Uri(server.PeerAddress).Port}";
 
-        Task WriteHosts(string first) => File.WriteAllLinesAsync(hosts, servers.Select(server => $"{(server == servers[0] ? first : "127.0.0.1")} {server.MemberName}.test"), Stop);
+        Task WriteHosts(string first) => File.WriteAllLinesAsync(hosts, servers.Select(server => $"{(server == servers[0] ? first : "127.0.0.1")} {server.MemberName}.test"), Cancellation);
     }
 }

@@ -12,27 +12,27 @@ public sealed class RaftRecoveryTests : RaftTest
         await Write(survivor, "a", "1");
         await Read(survivor, "a");
         var (index, lostId) = ((await StatusOf(survivor)).RaftIndex, await IdOf(lost));
-        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Cancellation)));
 
         survivor.Flags.Add("--force-new-cluster");
-        await survivor.StartAgain(Stop);
+        await survivor.StartAgain(Cancellation);
         Assert.Matches($@"up to index {index}\. It discards every later write.*member {lost.MemberName} \({lostId}\)", survivor.Log);
         Assert.Equal("1", await Read(survivor, "a"));
         Assert.Equal(survivor.MemberName, Assert.Single(await MembersOf(survivor)).Name);
         await Write(survivor, "b", "2");
 
         survivor.Flags.Remove("--force-new-cluster");
-        await survivor.Kill(Stop);
-        await survivor.StartAgain(Stop);
+        await survivor.Kill(Cancellation);
+        await survivor.StartAgain(Cancellation);
         await AssertRefused(lost, "permanently removed");
-        await group.Readmit(lost, Stop);
+        await group.Readmit(lost, Cancellation);
         Assert.Equal(("1", "2"), (await Read(lost, "a"), await Read(lost, "b")));
     }
 
     [Fact]
     public async Task A_snapshot_is_restored_into_three_members_and_one_with_other_data_is_rejected()
     {
-        await using var source = await Server.Start(Product.Etcd, Stop);
+        await using var source = await Server.Start(Product.Etcd, Cancellation);
         var (older, newer) = (Path.Combine(source.Home, "older.db"), Path.Combine(source.Home, "newer.db"));
         await Put(source, "a", "1");
         await Etcdctl(source, "snapshot", "save", older);
@@ -51,25 +51,25 @@ public sealed class RaftRecoveryTests : RaftTest
             server.Flags.Remove($"--initial-cluster={group.InitialCluster}");
         }
 
-        var waiting = odd.StartAgain(Stop);
-        await Task.WhenAll(group.Servers.Take(2).Select(static server => server.StartAgain(Stop)));
+        var waiting = odd.StartAgain(Cancellation);
+        await Task.WhenAll(group.Servers.Take(2).Select(static server => server.StartAgain(Cancellation)));
         await Logs(odd, "cluster ID mismatch");
         Signals.TrySend(odd.ProcessId, GranaryProgram.StopSignal);
         await Assert.ThrowsAsync<InvalidOperationException>(() => waiting);
 
         Directory.Delete(odd.DataDirectory, recursive: true);
         await Restore(odd, newer);
-        await odd.StartAgain(Stop);
+        await odd.StartAgain(Cancellation);
         Assert.Equal(revision, (await Get(odd, "a"))!.ModRevision);
         await AssertEqualReplicas(group.Servers);
 
         // The log does not have the restored data, so a new member needs a snapshot.
-        Assert.Equal("2", await Read(await group.Grow(Stop), "a"));
+        Assert.Equal("2", await Read(await group.Grow(Cancellation), "a"));
 
         async Task Restore(Server server, string file)
         {
             var run = await Tool.Granary(
-                Stop, "snapshot", "restore", file, $"--data-dir={server.DataDirectory}", $"--name={server.MemberName}", $"--initial-cluster={group.InitialCluster}",
+                Cancellation, "snapshot", "restore", file, $"--data-dir={server.DataDirectory}", $"--name={server.MemberName}", $"--initial-cluster={group.InitialCluster}",
                 $"--initial-advertise-peer-urls={group.PeerUrlOf(server)}");
             Assert.True(run.ExitCode == 0, run.All);
         }
@@ -81,13 +81,13 @@ public sealed class RaftRecoveryTests : RaftTest
         var group = await Found(1);
         var single = group.Servers[0];
         await Write(single, "a", "1");
-        await single.Kill(Stop);
+        await single.Kill(Cancellation);
 
         single.Flags.Add($"--initial-cluster={group.InitialCluster},other=http://127.0.0.1:1");
         await AssertRefused(single, "holds the data of a single server", "etcdctl member add");
         single.Flags.RemoveAt(single.Flags.Count - 1);
         single.Flags.Add("--engine=raft");
-        await single.StartAgain(Stop);
+        await single.StartAgain(Cancellation);
         Assert.Equal("1", await Read(single, "a"));
     }
 }

@@ -12,7 +12,7 @@ public abstract class RaftTest : GroupTest
     protected async Task<RaftGroup> Found(int size, params string[] flags)
     {
         var group = NewGroup(flags);
-        await group.Found(size, Stop);
+        await group.Found(size, Cancellation);
         return group;
     }
 }

@@ -11,15 +11,15 @@ public sealed class ReadReplicaTests : RaftTest
         var group = await Found(3);
         await Write(group.Servers[0], "earlier", "1");
         var replica = group.PrepareReadReplica();
-        await replica.StartAgain(Stop);
+        await replica.StartAgain(Cancellation);
         await AwaitCurrentVersion(group);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
 
         Assert.True((await StatusOf(replica)).IsLearner);
         Assert.Equal("1", await Read(replica, "earlier"));
         Assert.Contains("held", await Etcdctl(replica, "lock", "name", "echo", "held"), StringComparison.Ordinal);
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
-        (await http.GetAsync($"{replica.Address}/readyz", Stop)).EnsureSuccessStatusCode();
+        (await http.GetAsync($"{replica.Address}/readyz", Cancellation)).EnsureSuccessStatusCode();
 
         using var watch = await OpenWatch.Start(replica, "key");
         var revisions = new List<long>();
@@ -29,10 +29,10 @@ public sealed class ReadReplicaTests : RaftTest
             Assert.Equal(revisions[^1], (await Get(replica, "key"))!.ModRevision);
         }
 
-        await leader.Kill(Stop);
+        await leader.Kill(Cancellation);
         revisions.Add(await Put(replica, "key", "after"));
         Assert.Equal(revisions, await watch.RevisionsThrough(revisions[^1]));
-        Assert.NotEqual(replica, await group.AwaitLeader(Generous, Stop));
+        Assert.NotEqual(replica, await group.AwaitLeader(Generous, Cancellation));
     }
 
     [Fact]
@@ -41,20 +41,20 @@ public sealed class ReadReplicaTests : RaftTest
     {
         var group = await Found(1, "--engine=raft");
         var (voter, kept, wiped) = (group.Servers[0], group.PrepareReadReplica(), group.PrepareReadReplica());
-        await group.StartAll(Stop);
+        await group.StartAll(Cancellation);
         var (keptId, wipedId) = (await IdOf(kept), await IdOf(wiped));
 
-        await Task.WhenAll(kept.Kill(Stop), wiped.Kill(Stop));
+        await Task.WhenAll(kept.Kill(Cancellation), wiped.Kill(Cancellation));
         await Put(voter, "key", "without replicas");
         Directory.Delete(wiped.DataDirectory, recursive: true);
-        await group.StartAll(Stop);
+        await group.StartAll(Cancellation);
 
         await AssertEqualReplicas(group.Servers);
         Assert.Equal(keptId, await IdOf(kept));
         Assert.NotEqual(wipedId, await IdOf(wiped));
         Assert.Equal(3, (await MembersOf(voter)).Count);
 
-        await kept.Stop(Stop);
+        await kept.Stop(Cancellation);
         await Etcdctl(voter, "member", "remove", keptId);
         await AssertRefused(kept, "permanently removed", "To rejoin, start with an empty data directory");
 
@@ -69,12 +69,12 @@ public sealed class ReadReplicaTests : RaftTest
         var group = await Found(1);
         var (single, replica) = (group.Servers[0], group.PrepareReadReplica());
         await Etcdctl(single, "member", "add", replica.MemberName, "--learner", $"--peer-urls={group.PeerUrlOf(replica)}");
-        await replica.StartAgain(Stop);
+        await replica.StartAgain(Cancellation);
         await AssertEqualReplicas(replica, single);
 
         await Etcdctl(single, "member", "promote", await IdOf(replica));
-        await replica.Stop(Stop);
-        await replica.StartAgain(Stop);
+        await replica.Stop(Cancellation);
+        await replica.StartAgain(Cancellation);
 
         Assert.Equal([false, false], (await MembersOf(replica)).Select(member => member.IsLearner));
     }

@@ -19,12 +19,12 @@ public sealed class WitnessTests : RaftTest
     public async Task Acknowledged_writes_survive_the_loss_of_the_only_running_full_member(string witnessFlag, int mebibytes)
     {
         var (_, leader, lagging, witness) = await Start(witnessFlag);
-        await lagging.Kill(Stop);
+        await lagging.Kill(Cancellation);
         await WriteMebibytes(leader, "large", mebibytes);
         var revision = await Write(leader, "newest");
-        await Task.WhenAll(leader.Kill(Stop), witness.Kill(Stop));
+        await Task.WhenAll(leader.Kill(Cancellation), witness.Kill(Cancellation));
 
-        await Task.WhenAll(lagging.StartAgain(Stop), witness.StartAgain(Stop));
+        await Task.WhenAll(lagging.StartAgain(Cancellation), witness.StartAgain(Cancellation));
         Assert.Equal(revision, (await Retried(() => Get(lagging, "newest")))!.ModRevision);
         Assert.Equal(1 << 20, (await Get(lagging, "large0"))!.Value.Length);
     }
@@ -36,24 +36,24 @@ public sealed class WitnessTests : RaftTest
     {
         var (_, leader, lagging, _) = await Start(SmallWitnessLog);
         var (id, term) = (await IdOf(lagging), (await StatusOf(leader)).RaftTerm);
-        await lagging.Kill(Stop);
+        await lagging.Kill(Cancellation);
         await WriteMebibytes(leader, "early", 40);
 
-        var status = await Tool.Granary(Stop, "status", "--json", "--endpoints", leader.Endpoint);
+        var status = await Tool.Granary(Cancellation, "status", "--json", "--endpoints", leader.Endpoint);
         Assert.Equal(1, status.ExitCode);
         Assert.Contains("writes stop at 64 MiB", status.Output, StringComparison.Ordinal);
         await Responds("/health", HttpStatusCode.ServiceUnavailable);
         await Responds("/readyz", HttpStatusCode.OK);
-        Assert.True(await RaftGroup.Metric(leader, "granary_raft_witness_log_bytes", Stop) >= 40 << 20);
-        Assert.Equal(64 << 20, await RaftGroup.Metric(_monitoring, "granary_raft_witness_log_limit_bytes", Stop));
+        Assert.True(await RaftGroup.Metric(leader, "granary_raft_witness_log_bytes", Cancellation) >= 40 << 20);
+        Assert.Equal(64 << 20, await RaftGroup.Metric(_monitoring, "granary_raft_witness_log_limit_bytes", Cancellation));
 
         var rejected = await Assert.ThrowsAsync<RpcException>(() => WriteMebibytes(leader, "late", 26));
         Assert.Equal(StatusCode.ResourceExhausted, rejected.StatusCode);
         Assert.NotNull(await Get(leader, "late20"));
         Assert.Equal(term, (await StatusOf(leader)).RaftTerm);
 
-        await (returns ? lagging.StartAgain(Stop) : Etcdctl(leader, "member", "remove", id));
-        await Eventually.Holds("the warning has ended", async () => (await StatusOf(leader)).Errors.Count == 0, Generous, Stop);
+        await (returns ? lagging.StartAgain(Cancellation) : Etcdctl(leader, "member", "remove", id));
+        await Eventually.Holds("the warning has ended", async () => (await StatusOf(leader)).Errors.Count == 0, Generous, Cancellation);
         await Write(leader, "after");
         await Responds("/health", HttpStatusCode.OK);
     }
@@ -61,9 +61,9 @@ public sealed class WitnessTests : RaftTest
     [Fact]
     public async Task A_full_witness_stops_acknowledging_a_leader_that_ignores_its_limit()
     {
-        var (_, leader, lagging, _) = await Start(await Releases.Program(Releases.BeforeVersion3, Stop), [SmallWitnessLog]);
+        var (_, leader, lagging, _) = await Start(await Releases.Program(Releases.BeforeVersion3, Cancellation), [SmallWitnessLog]);
         var term = (await StatusOf(leader)).RaftTerm;
-        await lagging.Kill(Stop);
+        await lagging.Kill(Cancellation);
 
         // The limit, and one record of the journal.
         await WriteMebibytes(leader, "large", 64 + 48);
@@ -72,13 +72,13 @@ public sealed class WitnessTests : RaftTest
         Assert.Equal(term, (await StatusOf(leader)).RaftTerm);
 
         // A new leader can still start its term.
-        await leader.Kill(Stop);
+        await leader.Kill(Cancellation);
         leader.Program = null;
-        await leader.StartAgain(Stop);
+        await leader.StartAgain(Cancellation);
         Assert.NotNull(await Read(leader, "large111"));
 
-        await lagging.StartAgain(Stop);
-        await Eventually.Holds("the warning has ended", async () => (await StatusOf(leader)).Errors.Count == 0, Generous, Stop);
+        await lagging.StartAgain(Cancellation);
+        await Eventually.Holds("the warning has ended", async () => (await StatusOf(leader)).Errors.Count == 0, Generous, Cancellation);
         await AssertEqualReplicas(leader, lagging);
     }
 
@@ -88,11 +88,11 @@ public sealed class WitnessTests : RaftTest
         var (group, leader, _, _) = await Start(SmallWitnessLog);
         var learner = group.PrepareJoiner();
         await Etcdctl(leader, "member", "add", learner.MemberName, "--learner", $"--peer-urls={group.PeerUrlOf(learner)}");
-        await learner.StartAgain(Stop);
-        await learner.Kill(Stop);
+        await learner.StartAgain(Cancellation);
+        await learner.Kill(Cancellation);
 
         await WriteMebibytes(leader, "large", 80);
-        await Eventually.Holds("the log is trimmed", async () => await WitnessLogBytes() <= 16 << 20, Generous, Stop);
+        await Eventually.Holds("the log is trimmed", async () => await WitnessLogBytes() <= 16 << 20, Generous, Cancellation);
     }
 
     [Fact]
@@ -101,13 +101,13 @@ public sealed class WitnessTests : RaftTest
         var (_, leader, follower, witness) = await Start();
         await Responds("/health", HttpStatusCode.OK);
         await Responds("/v3/kv/range", HttpStatusCode.NotFound);
-        await Task.WhenAll(leader.Kill(Stop), follower.Kill(Stop));
+        await Task.WhenAll(leader.Kill(Cancellation), follower.Kill(Cancellation));
 
         await Responds("/readyz", HttpStatusCode.ServiceUnavailable);
         await Responds("/health", HttpStatusCode.ServiceUnavailable);
         await Responds("/livez", HttpStatusCode.OK);
-        Assert.Equal(0, await RaftGroup.Metric(_monitoring, "etcd_server_has_leader", Stop));
-        Assert.Equal(0, await witness.Stop(Stop));
+        Assert.Equal(0, await RaftGroup.Metric(_monitoring, "etcd_server_has_leader", Cancellation));
+        Assert.Equal(0, await witness.Stop(Cancellation));
     }
 
     private Task<Members> Start(params string[] witnessFlags) => Start(programOfFullMembers: null, witnessFlags);
@@ -119,18 +119,18 @@ public sealed class WitnessTests : RaftTest
         var witness = group.Prepare(3)[2];
         witness.Program = null;
         Array.ForEach(["--witness", $"--listen-metrics-urls={_monitoring}", .. witnessFlags], witness.Flags.Add);
-        await group.StartAll(Stop);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        await group.StartAll(Cancellation);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         return new Members(group, leader, AnyBut(group, leader, witness), witness);
     }
 
-    private Task<double?> WitnessLogBytes() => RaftGroup.Metric(_monitoring, "granary_raft_log_bytes", Stop);
+    private Task<double?> WitnessLogBytes() => RaftGroup.Metric(_monitoring, "granary_raft_log_bytes", Cancellation);
 
     private async Task Responds(string path, HttpStatusCode status)
     {
         using var http = new HttpClient();
         await Eventually.Holds(
-            $"{path} is {status}", async () => (await http.GetAsync(_monitoring + path, Stop)).StatusCode == status, Generous, Stop);
+            $"{path} is {status}", async () => (await http.GetAsync(_monitoring + path, Cancellation)).StatusCode == status, Generous, Cancellation);
     }
 
     private sealed record Members(RaftGroup Group, Server Leader, Server Follower, Server Witness);

@@ -90,7 +90,7 @@ public sealed class CertificateClientTests : IDisposable
         _ann = _authority.Issue("ann");
     }
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
@@ -99,7 +99,7 @@ public sealed class CertificateClientTests : IDisposable
     [InlineData("a")]
     public async Task Npms_etcd3_goes_alike_as_the_user_of_its_certificate_and_of_its_password(string password)
     {
-        var modules = await Repository.Tool("get-npm-package", Stop, "etcd3", "1.1.2");
+        var modules = await Repository.Tool("get-npm-package", Cancellation, "etcd3", "1.1.2");
         string[] client = ["-e", Npm, "ADDRESS", _authority.CertificateFile, _ann.CertificateFile, _ann.KeyFile, password];
         await Alike(
             address => Tool.Start("node", [.. client.Select(argument => argument == "ADDRESS" ? address : argument)], ("NODE_PATH", modules)),
@@ -110,7 +110,7 @@ public sealed class CertificateClientTests : IDisposable
     [Fact]
     public async Task Etcd3gw_goes_alike_with_a_token_over_tls()
     {
-        var python = await Repository.Tool("get-etcd3gw", Stop);
+        var python = await Repository.Tool("get-etcd3gw", Cancellation);
 
         // The gateway does not derive a user from a certificate, so the certificate must have no name.
         var unnamed = _authority.Issue("");
@@ -134,9 +134,9 @@ public sealed class CertificateClientTests : IDisposable
                     var own = Secured.Client(_authority, _ann);
                     (tls.CertificateChainPolicy, tls.ClientCertificateContext) = (own.CertificateChainPolicy, own.ClientCertificateContext);
                 });
-                await client.PutAsync("mine/dotnet", "1", cancellationToken: Stop);
-                Assert.Equal("1", await client.GetValAsync("mine/dotnet", cancellationToken: Stop));
-                var denied = await Assert.ThrowsAsync<RpcException>(() => client.PutAsync("yours", "1", cancellationToken: Stop));
+                await client.PutAsync("mine/dotnet", "1", cancellationToken: Cancellation);
+                Assert.Equal("1", await client.GetValAsync("mine/dotnet", cancellationToken: Cancellation));
+                var denied = await Assert.ThrowsAsync<RpcException>(() => client.PutAsync("yours", "1", cancellationToken: Cancellation));
                 Assert.Equal((StatusCode.PermissionDenied, "etcdserver: permission denied"), (denied.StatusCode, denied.Status.Detail));
             }
         }
@@ -151,7 +151,7 @@ public sealed class CertificateClientTests : IDisposable
             var (server, address) = await Start(product, isCertificateAsked);
             await using (server)
             {
-                using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+                using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
                 deadline.CancelAfter(TimeSpan.FromSeconds(60));
                 var run = await Tool.End(start(address), deadline.Token);
                 Assert.True(run.ExitCode == 0, $"{product}: {run.All}");
@@ -172,7 +172,7 @@ public sealed class CertificateClientTests : IDisposable
             [.. isCertificateAsked ? (string[])["--client-cert-auth", "--trusted-ca-file", _authority.CertificateFile] : [], "--bcrypt-cost=4"]);
         foreach (var command in SetUp)
         {
-            var run = await Tool.Etcdctl(address, _authority, _ann, Stop, command.Split(' '));
+            var run = await Tool.Etcdctl(address, _authority, _ann, Cancellation, command.Split(' '));
             Assert.True(run.ExitCode == 0, $"{product}: {command}: {run.All}");
         }
 

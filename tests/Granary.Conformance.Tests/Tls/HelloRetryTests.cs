@@ -15,7 +15,7 @@ public sealed class HelloRetryTests : IDisposable
 
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-tls-").FullName;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
@@ -31,10 +31,10 @@ public sealed class HelloRetryTests : IDisposable
         {
             // Go lacks X448, the client's first choice. OpenSSL needs a policy that excludes it.
             var policy = Path.Combine(_directory, "openssl.cnf");
-            await File.WriteAllTextAsync(policy, OnlyP384, Stop);
+            await File.WriteAllTextAsync(policy, OnlyP384, Cancellation);
             server.Variables["OPENSSL_CONF"] = policy;
-            await server.Kill(Stop);
-            await server.StartAgain(Stop);
+            await server.Kill(Cancellation);
+            await server.StartAgain(Cancellation);
 
             Assert.True(await IsServed(address, authority.Issue("trusted")), server.Log);
             Assert.False(await IsServed(address, new Authority(_directory, "other").Issue("untrusted")));

@@ -6,7 +6,7 @@ namespace Granary.Conformance.Tests.Tls;
 /// <summary>Starts servers with certificates, and configures clients to trust them and present their own.</summary>
 internal static class Secured
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <param name="product">The product to start.</param>
     /// <param name="authority">The CA that issues the server's certificate.</param>
@@ -20,7 +20,7 @@ internal static class Secured
         var address = $"https://127.0.0.1:{LoopbackPorts.Take()}";
         var server = await Server.Start(
             product,
-            Stop,
+            Cancellation,
             [
                 "--listen-client-urls", also is null ? address : $"{address},{also}", "--advertise-client-urls", address,
                 "--cert-file", certificate, "--key-file", key, .. flags,
@@ -46,7 +46,7 @@ internal static class Secured
     /// <summary>Requests /version with OpenSSL's client, and returns all that it prints.</summary>
     public static async Task<string> RequestWithOpenSsl(string address, string[] options) => (await Tool.End(
         Tool.Start("openssl", ["s_client", "-ign_eof", "-connect", new Uri(address).Authority, .. options]),
-        Stop,
+        Cancellation,
         "GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")).All;
 
     public static X509ChainPolicy Trust(string file)

@@ -16,7 +16,7 @@ public sealed class TlsTests : IDisposable
 
     public TlsTests() => _authority = new Authority(_directory, "authority");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
@@ -58,7 +58,7 @@ public sealed class TlsTests : IDisposable
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
-    public async Task An_intermediate_authority_vouches_for_its_own_clients_alone()
+    public async Task An_intermediate_CA_is_trusted_only_for_its_own_clients()
     {
         var trusted = new Authority(_directory, "department", _authority);
         var other = new Authority(_directory, "other department", _authority);
@@ -112,7 +112,7 @@ public sealed class TlsTests : IDisposable
                 // etcd recognizes its gateway's calls only by this header.
                 using var http = Http(address, ann, HttpVersion.Version11);
                 http.DefaultRequestHeaders.Accept.ParseAdd("*/*");
-                var open = await http.PostAsync("/v3/kv/range", new StringContent("{\"key\":\"YQ==\"}"), Stop);
+                var open = await http.PostAsync("/v3/kv/range", new StringContent("{\"key\":\"YQ==\"}"), Cancellation);
                 answers.Add($"gateway without authentication: {(int)open.StatusCode}");
                 foreach (var command in (string[])
                     [
@@ -120,7 +120,7 @@ public sealed class TlsTests : IDisposable
                         "role grant-permission r read a", "user grant-role ann r", "auth enable",
                     ])
                 {
-                    Assert.Equal(0, (await Tool.Etcdctl(address, _authority, root, Stop, command.Split(' '))).ExitCode);
+                    Assert.Equal(0, (await Tool.Etcdctl(address, _authority, root, Cancellation, command.Split(' '))).ExitCode);
                 }
 
                 foreach (var (user, command) in ((string, string)[])
@@ -129,12 +129,12 @@ public sealed class TlsTests : IDisposable
                         ("stranger", "--user ann:a get a"), ("ann", "--user ann:wrong get a"), ("root", "user list"), ("ann", "user list"),
                     ])
                 {
-                    var run = await Tool.Etcdctl(address, _authority, user switch { "root" => root, "ann" => ann, _ => stranger }, Stop, command.Split(' '));
+                    var run = await Tool.Etcdctl(address, _authority, user switch { "root" => root, "ann" => ann, _ => stranger }, Cancellation, command.Split(' '));
                     answers.Add($"{user} {command}: {run.Output}{run.Error.Split('\n').LastOrDefault(line => line.StartsWith("Error", StringComparison.Ordinal))}");
                 }
 
-                var gateway = await http.PostAsync("/v3/kv/range", new StringContent("{\"key\":\"YQ==\"}"), Stop);
-                answers.Add($"gateway: {(int)gateway.StatusCode} {await gateway.Content.ReadAsStringAsync(Stop)}");
+                var gateway = await http.PostAsync("/v3/kv/range", new StringContent("{\"key\":\"YQ==\"}"), Cancellation);
+                answers.Add($"gateway: {(int)gateway.StatusCode} {await gateway.Content.ReadAsStringAsync(Cancellation)}");
             }
         }
 
@@ -153,16 +153,16 @@ public sealed class TlsTests : IDisposable
         await using var running = server;
         using var channel = Channel(address, null);
         var kv = new KV.KVClient(channel);
-        using var watch = new Watch.WatchClient(channel).Watch(cancellationToken: Stop);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Requests.Bytes("a") } }, Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+        using var watch = new Watch.WatchClient(channel).Watch(cancellationToken: Cancellation);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Requests.Bytes("a") } }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         Assert.Equal("CN=first", await Shown(address));
 
         // Swaps the symbolic link to the directory of files, as Kubernetes does.
         await Put("second", _authority.Issue("second"));
-        await Eventually.Holds("the new certificate is shown", async () => await Shown(address) == "CN=second", Generous, Stop);
+        await Eventually.Holds("the new certificate is shown", async () => await Shown(address) == "CN=second", Generous, Cancellation);
 
-        await File.WriteAllTextAsync(Path.Combine(link, "cert.pem"), "no certificate", Stop);
+        await File.WriteAllTextAsync(Path.Combine(link, "cert.pem"), "no certificate", Cancellation);
         await Eventually.Holds(
             "the server says that it cannot be used",
             async () =>
@@ -171,12 +171,12 @@ public sealed class TlsTests : IDisposable
                 return server.Log.Contains("changed certificates; keeping the previous ones", StringComparison.Ordinal);
             },
             Generous,
-            Stop);
+            Cancellation);
 
         await Put("third", _authority.Issue("third"));
-        await Eventually.Holds("the third certificate is shown", async () => await Shown(address) == "CN=third", Generous, Stop);
-        await kv.PutAsync(Requests.Put("a"), cancellationToken: Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+        await Eventually.Holds("the third certificate is shown", async () => await Shown(address) == "CN=third", Generous, Cancellation);
+        await kv.PutAsync(Requests.Put("a"), cancellationToken: Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         Assert.Single(watch.ResponseStream.Current.Events);
 
         async Task Put(string name, (string CertificateFile, string KeyFile) issued)
@@ -185,12 +185,12 @@ public sealed class TlsTests : IDisposable
             File.Copy(issued.CertificateFile, Path.Combine(directory, "cert.pem"));
             File.Copy(issued.KeyFile, Path.Combine(directory, "key.pem"));
             File.CreateSymbolicLink($"{link}.new", directory);
-            Assert.Equal(0, (await Tool.End(Tool.Start("mv", ["-T", $"{link}.new", link]), Stop)).ExitCode);
+            Assert.Equal(0, (await Tool.End(Tool.Start("mv", ["-T", $"{link}.new", link]), Cancellation)).ExitCode);
         }
     }
 
     [Fact]
-    public async Task One_secure_port_speaks_grpc_http_1_and_http_2_beside_a_plain_one()
+    public async Task One_secure_port_serves_gRPC_HTTP_1_and_HTTP_2_alongside_a_plain_one()
     {
         var plain = $"http://127.0.0.1:{LoopbackPorts.Take()}";
         var metrics = $"http://127.0.0.1:{LoopbackPorts.Take()}";
@@ -198,21 +198,21 @@ public sealed class TlsTests : IDisposable
         await using var running = server;
         using (var channel = Channel(address, null))
         {
-            await new KV.KVClient(channel).PutAsync(Requests.Put("a"), cancellationToken: Stop);
+            await new KV.KVClient(channel).PutAsync(Requests.Put("a"), cancellationToken: Cancellation);
         }
 
         foreach (var version in (Version[])[HttpVersion.Version11, HttpVersion.Version20])
         {
             using var http = Http(address, null, version);
-            var answer = await http.GetAsync("/health", Stop);
+            var answer = await http.GetAsync("/health", Cancellation);
             Assert.Equal((version, HttpStatusCode.OK), (answer.Version, answer.StatusCode));
         }
 
         using var other = new HttpClient();
-        Assert.Contains("true", await other.GetStringAsync($"{plain}/health", Stop), StringComparison.Ordinal);
-        Assert.Contains("granary", await other.GetStringAsync($"{metrics}/metrics", Stop), StringComparison.Ordinal);
+        Assert.Contains("true", await other.GetStringAsync($"{plain}/health", Cancellation), StringComparison.Ordinal);
+        Assert.Contains("granary", await other.GetStringAsync($"{metrics}/metrics", Cancellation), StringComparison.Ordinal);
         using var unsecured = Channels.To(plain);
-        Assert.Equal(1, (await new KV.KVClient(unsecured).RangeAsync(Requests.Range("a"), cancellationToken: Stop)).Count);
+        Assert.Equal(1, (await new KV.KVClient(unsecured).RangeAsync(Requests.Range("a"), cancellationToken: Cancellation)).Count);
     }
 
     [Theory]
@@ -252,7 +252,7 @@ public sealed class TlsTests : IDisposable
     {
         var address = $"https://127.0.0.1:{LoopbackPorts.Take()}";
         await using var server = await Server.Start(
-            Product.Granary, Stop, "--auto-tls", "--listen-client-urls", address, "--advertise-client-urls", address);
+            Product.Granary, Cancellation, "--auto-tls", "--listen-client-urls", address, "--advertise-client-urls", address);
         var certificates = Path.Combine(server.DataDirectory, "certificates");
         var own = Secured.Trust(Path.Combine(certificates, "cert.pem"));
         using var first = await Handshake(address, SslProtocols.None, own);
@@ -265,8 +265,8 @@ public sealed class TlsTests : IDisposable
             }
         }
 
-        await server.Stop(Stop);
-        await server.StartAgain(Stop);
+        await server.Stop(Cancellation);
+        await server.StartAgain(Cancellation);
         using var second = await Handshake(address, SslProtocols.None, own);
         Assert.Equal(shown, second.RemoteCertificate!.GetCertHashString());
     }
@@ -280,10 +280,10 @@ public sealed class TlsTests : IDisposable
     [InlineData("older than", "https://127.0.0.1:1", "--auto-tls", "--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2")]
     [InlineData("TLS1.1", "https://127.0.0.1:1", "--auto-tls", "--tls-min-version=TLS1.1")]
     [InlineData("unexpected TLS cipher suite", "https://127.0.0.1:1", "--auto-tls", "--cipher-suites=TLS_NONE")]
-    public async Task What_cannot_be_secured_does_not_start(string said, string url, params string[] flags)
+    public async Task A_server_that_cannot_be_secured_does_not_start(string said, string url, params string[] flags)
     {
         await using var server = Server.NotStarted(Product.Granary, ["--listen-client-urls", url, "--advertise-client-urls", url, .. flags]);
-        var refusal = await server.StartExpectingRefusal(Stop);
+        var refusal = await server.StartExpectingRefusal(Cancellation);
         Assert.Equal(1, refusal.ExitCode);
         Assert.Contains(said, refusal.Said, StringComparison.Ordinal);
     }
@@ -297,7 +297,7 @@ public sealed class TlsTests : IDisposable
         using var channel = Channel(address, client);
         try
         {
-            await new KV.KVClient(channel).RangeAsync(Requests.Range("a"), deadline: DateTime.UtcNow.AddSeconds(10), cancellationToken: Stop);
+            await new KV.KVClient(channel).RangeAsync(Requests.Range("a"), deadline: DateTime.UtcNow.AddSeconds(10), cancellationToken: Cancellation);
             return true;
         }
         catch (RpcException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.Internal)
@@ -331,7 +331,7 @@ public sealed class TlsTests : IDisposable
     {
         var url = new Uri(address);
         var client = new TcpClient();
-        await client.ConnectAsync(url.Host, url.Port, Stop);
+        await client.ConnectAsync(url.Host, url.Port, Cancellation);
         var stream = new SslStream(client.GetStream());
         await stream.AuthenticateAsClientAsync(
             new SslClientAuthenticationOptions
@@ -340,7 +340,7 @@ public sealed class TlsTests : IDisposable
                 EnabledSslProtocols = protocols,
                 CertificateChainPolicy = trust,
             },
-            Stop);
+            Cancellation);
         return stream;
     }
 }

@@ -12,7 +12,7 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
     private long Lease => (1000 * Start) + 1;
 
     [Fact]
-    public async Task No_call_of_any_service_is_answered_without_a_user()
+    public async Task No_call_of_any_service_succeeds_without_a_user()
     {
         // etcd 3.5 has different messages for some of these.
         if (!Subject.IsGranary)
@@ -99,7 +99,7 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
     }
 
     [Fact]
-    public async Task A_key_that_is_missing_counts_before_who_asks_and_who_asks_before_an_alarm()
+    public async Task A_missing_key_is_checked_before_the_caller_and_the_caller_before_an_alarm()
     {
         await Ann();
         await As("stranger", new UnlockRequest());
@@ -119,7 +119,7 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
     }
 
     [Fact]
-    public async Task A_watch_without_an_end_needs_the_right_to_all_that_it_would_be_told()
+    public async Task An_open_ended_watch_needs_the_permission_for_all_its_keys()
     {
         await Ann(Grant("r", Read, "a"), Grant("r", Read, "m", "o"));
         await As("ann", new WatchCreateRequest { Key = Bytes("a") });
@@ -136,7 +136,7 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
     }
 
     [Fact]
-    public async Task Keep_alives_that_come_together_are_answered_up_to_the_first_that_is_refused()
+    public async Task Batched_keep_alives_get_responses_up_to_the_first_rejected_one()
     {
         await Ann(Grant("r", Readwrite, "a", "b"));
         await Root(new LeaseGrantRequest { ID = Lease, TTL = 1000 }, new LeaseGrantRequest { ID = Lease + 1, TTL = 1000 });
@@ -165,7 +165,7 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
     }
 
     [Fact]
-    public async Task Open_watches_and_keep_alives_go_on_or_end_as_at_etcd()
+    public async Task Open_watches_and_keep_alives_continue_or_end_as_at_etcd()
     {
         await Ann(Grant("r", Readwrite, "a", "b"));
         await Root(new LeaseGrantRequest { ID = Lease, TTL = 1000 });
@@ -231,7 +231,7 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
     }
 
     [Fact]
-    public async Task A_range_that_ends_before_it_begins_is_allowed_where_it_begins()
+    public async Task An_inverted_range_needs_the_permission_for_its_start()
     {
         await Ann(Grant("r", Readwrite, "b", "d"));
         foreach (var (key, end) in ((string, string)[])[("b", "a"), ("c", "b"), ("c", "c"), ("d", "c"), ("a", "a"), ("x", "b"), ("c", "\0\0")])

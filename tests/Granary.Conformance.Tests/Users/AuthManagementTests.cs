@@ -8,7 +8,7 @@ namespace Granary.Conformance.Tests.Users;
 public sealed class AuthManagementTests(AuthPair pair) : AuthTest(pair), IClassFixture<AuthPair>
 {
     [Fact]
-    public async Task Users_and_roles_are_managed_by_anybody_while_authentication_is_off()
+    public async Task Any_client_manages_users_and_roles_while_authentication_is_off()
     {
         foreach (var request in (IMessage[])
             [
@@ -56,7 +56,7 @@ public sealed class AuthManagementTests(AuthPair pair) : AuthTest(pair), IClassF
     }
 
     [Fact]
-    public async Task Authentication_is_turned_on_only_with_a_root_who_is_one()
+    public async Task Authentication_is_enabled_only_if_the_root_user_has_the_root_role()
     {
         foreach (var request in (IMessage[])
             [
@@ -82,7 +82,7 @@ public sealed class AuthManagementTests(AuthPair pair) : AuthTest(pair), IClassF
     }
 
     [Fact]
-    public async Task Who_logs_in_needs_the_password_and_a_token_ends_with_it()
+    public async Task A_login_needs_the_password_and_a_token_ends_with_that_password()
     {
         await Enable();
         await Root(
@@ -132,7 +132,7 @@ public sealed class AuthManagementTests(AuthPair pair) : AuthTest(pair), IClassF
     }
 
     [Fact]
-    public async Task Only_root_manages_and_everybody_may_ask_for_themselves()
+    public async Task Only_root_manages_users_and_each_user_may_read_its_own_entry()
     {
         await Enable();
         await Root(AddUser("ann", "a"), AddUser("bob", "b"), AddRole("r"), AddRole("q"), Grant("r", Read, "x"), GrantRole("ann", "r"), AddRole("admins"));

@@ -45,7 +45,7 @@ public sealed class EtcdctlAuthTests(AuthPair pair) : AuthTest(pair), IClassFixt
     }
 
     [Fact]
-    public async Task Authentication_goes_on_and_off_and_is_demanded_in_between()
+    public async Task Authentication_is_required_only_while_it_is_enabled()
     {
         await Same("auth", "enable");
         await Same("user", "add", $"root:{AuthPair.RootPassword}");

@@ -20,7 +20,7 @@ public sealed class JwtTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-jwt-").FullName;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
@@ -45,7 +45,7 @@ public sealed class JwtTests : IDisposable
         var root = new[] { await Token(etcd, "root"), await Token(granary, "root") };
         foreach (var server in (Server[])[etcd, granary])
         {
-            Assert.NotNull((await Calls.Invoke(server, new AuthRoleAddRequest { Name = "new" }, Stop, Headers(root[0]))).Message);
+            Assert.NotNull((await Calls.Invoke(server, new AuthRoleAddRequest { Name = "new" }, Cancellation, Headers(root[0]))).Message);
         }
 
         await Same(
@@ -59,8 +59,8 @@ public sealed class JwtTests : IDisposable
             {
                 foreach (var token in given)
                 {
-                    var expected = await Calls.Invoke(etcd, request, Stop, Headers(token));
-                    var actual = await Calls.Invoke(granary, request, Stop, Headers(token));
+                    var expected = await Calls.Invoke(etcd, request, Cancellation, Headers(token));
+                    var actual = await Calls.Invoke(granary, request, Cancellation, Headers(token));
                     Assert.Equal($"{Rendering.Of(request)} by {token[..8]}: {expected}", $"{Rendering.Of(request)} by {token[..8]}: {actual}");
                 }
             }
@@ -72,7 +72,7 @@ public sealed class JwtTests : IDisposable
     [InlineData("ES256")]
     [InlineData("HS256")]
     [InlineData("EdDSA")]
-    public async Task What_nobody_with_the_key_has_signed_for_now_is_refused(string method)
+    public async Task A_token_without_a_current_signature_of_the_key_is_rejected(string method)
     {
         var (publicKey, privateKey) = Keys(method, "keys");
         var (_, otherKey) = Keys(method, "other");
@@ -109,7 +109,7 @@ public sealed class JwtTests : IDisposable
 
         async Task<StatusCode?> Error(string given)
         {
-            var answer = await Calls.Invoke(server, Range("a"), Stop, Headers(given));
+            var answer = await Calls.Invoke(server, Range("a"), Cancellation, Headers(given));
             return answer.Message is null ? answer.Code : null;
         }
     }
@@ -120,24 +120,24 @@ public sealed class JwtTests : IDisposable
         var (publicKey, privateKey) = Keys("ES256", "keys");
         await using var server = await Started(Subject.Product, $"--auth-token=jwt,pub-key={publicKey},priv-key={privateKey},sign-method=ES256,ttl=15s");
         var token = await Token(server, "ann");
-        Assert.NotNull((await Calls.Invoke(server, Range("a"), Stop, Headers(token))).Message);
+        Assert.NotNull((await Calls.Invoke(server, Range("a"), Cancellation, Headers(token))).Message);
         await Eventually.Holds(
             "the token has ended",
-            async () => (await Calls.Invoke(server, Range("a"), Stop, Headers(token))).Code == StatusCode.Unauthenticated,
+            async () => (await Calls.Invoke(server, Range("a"), Cancellation, Headers(token))).Code == StatusCode.Unauthenticated,
             TimeSpan.FromSeconds(60),
-            Stop);
-        Assert.NotNull((await Calls.Invoke(server, Range("a"), Stop, Headers(await Token(server, "ann")))).Message);
+            Cancellation);
+        Assert.NotNull((await Calls.Invoke(server, Range("a"), Cancellation, Headers(await Token(server, "ann")))).Message);
     }
 
     [Fact]
-    public async Task Who_has_the_public_key_alone_takes_tokens_and_gives_none()
+    public async Task A_server_with_only_the_public_key_accepts_tokens_and_issues_none()
     {
         var (publicKey, privateKey) = Keys("RS256", "keys");
         await using var signing = await Started(Product.Granary, Flags("RS256", publicKey, privateKey));
         await using var verifying = await Started(Product.Granary, $"--auth-token=jwt,pub-key={publicKey},sign-method=RS256");
-        var refused = await Calls.Invoke(verifying, new AuthenticateRequest { Name = "ann", Password = "a" }, Stop);
+        var refused = await Calls.Invoke(verifying, new AuthenticateRequest { Name = "ann", Password = "a" }, Cancellation);
         Assert.Equal((StatusCode.Unknown, "auth: token signing attempted with verify-only key"), (refused.Code, refused.Text));
-        Assert.NotNull((await Calls.Invoke(verifying, Range("a"), Stop, Headers(await Token(signing, "ann")))).Message);
+        Assert.NotNull((await Calls.Invoke(verifying, Range("a"), Cancellation, Headers(await Token(signing, "ann")))).Message);
     }
 
     [Theory]
@@ -159,11 +159,11 @@ public sealed class JwtTests : IDisposable
     {
         Keys("ES256", "ES256");
         Keys("ES256", "other");
-        await File.WriteAllTextAsync(Path.Combine(_directory, "short"), "abc", Stop);
-        await File.WriteAllTextAsync(Path.Combine(_directory, "empty"), "", Stop);
+        await File.WriteAllTextAsync(Path.Combine(_directory, "short"), "abc", Cancellation);
+        await File.WriteAllTextAsync(Path.Combine(_directory, "empty"), "", Cancellation);
         var named = setting.Replace("-key=", $"-key={_directory}/", StringComparison.Ordinal);
         await using var server = Server.NotStarted(Product.Granary, $"--auth-token={named}");
-        var refusal = await server.StartExpectingRefusal(Stop);
+        var refusal = await server.StartExpectingRefusal(Cancellation);
         Assert.Equal(1, refusal.ExitCode);
         Assert.Contains(said, refusal.Said, StringComparison.Ordinal);
     }
@@ -174,14 +174,14 @@ public sealed class JwtTests : IDisposable
     /// <summary>A server on which ann may read and write a, and authentication is on.</summary>
     private static async Task<Server> Started(Product product, string tokens)
     {
-        var server = await Server.Start(product, Stop, tokens, "--bcrypt-cost=4");
+        var server = await Server.Start(product, Cancellation, tokens, "--bcrypt-cost=4");
         foreach (var request in (IMessage[])
             [
                 AuthTest.AddUser("root", "root"), AuthTest.AddRole("root"), AuthTest.GrantRole("root", "root"), AuthTest.AddUser("ann", "a"), AuthTest.AddRole("r"),
                 AuthTest.Grant("r", Readwrite, "a"), AuthTest.GrantRole("ann", "r"), new AuthEnableRequest(),
             ])
         {
-            Assert.NotNull((await Calls.Invoke(server, request, Stop)).Message);
+            Assert.NotNull((await Calls.Invoke(server, request, Cancellation)).Message);
         }
 
         return server;
@@ -189,7 +189,7 @@ public sealed class JwtTests : IDisposable
 
     private static async Task<string> Token(Server server, string user)
     {
-        var answer = await Calls.Invoke(server, new AuthenticateRequest { Name = user, Password = user == "ann" ? "a" : user }, Stop);
+        var answer = await Calls.Invoke(server, new AuthenticateRequest { Name = user, Password = user == "ann" ? "a" : user }, Cancellation);
         return Assert.IsType<AuthenticateResponse>(answer.Message).Token;
     }
 

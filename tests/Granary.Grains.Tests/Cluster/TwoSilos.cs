@@ -70,7 +70,7 @@ internal sealed class TwoSilos : IAsyncDisposable
     /// <summary>The follower's reference to the leader's only range.</summary>
     public IKeyRangeGrain Range => Grains.GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(Term, AppliedLog.Founding.Ranges.IdAt(0)));
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <param name="leaderTime">The leader's clock; null for the system's.</param>
     /// <param name="followerMessagingTime">The clock by which the follower's calls time out; null for the system's.</param>
@@ -84,7 +84,7 @@ internal sealed class TwoSilos : IAsyncDisposable
         return silos;
     }
 
-    public static Task WaitUntil(string what, Func<bool> condition) => Eventually.Holds(what, () => Task.FromResult(condition()), Timeout, Stop);
+    public static Task WaitUntil(string what, Func<bool> condition) => Eventually.Holds(what, () => Task.FromResult(condition()), Timeout, Cancellation);
 
     /// <summary>Puts a key from the follower.</summary>
     public Task<PutResponse> Put(string key, CancellationToken cancellationToken) => Put(key, lease: 0, cancellationToken);
@@ -97,7 +97,7 @@ internal sealed class TwoSilos : IAsyncDisposable
     public async Task<string[]> Keys()
     {
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
-        var response = await Grains.GetGrain<IKeyRangeReaderGrain>(0).Range(all, Caller.Server, null, Stop);
+        var response = await Grains.GetGrain<IKeyRangeReaderGrain>(0).Range(all, Caller.Server, null, Cancellation);
         return [.. response!.Kvs.Select(static keyValue => keyValue.Key.ToStringUtf8())];
     }
 

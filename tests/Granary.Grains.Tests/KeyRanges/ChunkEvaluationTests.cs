@@ -8,7 +8,7 @@ namespace Granary.Grains.Tests.KeyRanges;
 public sealed class ChunkEvaluationTests
 {
     [Fact]
-    public void A_chunk_ends_when_it_is_large_however_many_pairs_it_may_have()
+    public void A_chunk_ends_at_its_size_limit_whatever_its_count_limit()
     {
         using var store = new ReplicatedModel();
         for (var i = 0; i < 5; i++)

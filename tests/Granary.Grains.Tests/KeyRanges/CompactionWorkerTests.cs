@@ -10,7 +10,7 @@ namespace Granary.Grains.Tests.KeyRanges;
 
 public sealed class CompactionWorkerTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_wait_that_starts_after_the_last_step_lasts_until_the_space_is_reclaimed()
@@ -19,14 +19,14 @@ public sealed class CompactionWorkerTests
         using var replica = new Replica(store);
         new AppliedLog(replica).Apply(new CompactionRecord(1));
         using var worker = new CompactionWorker(replica, new KeyRangeOptions(), TimeProvider.System, NullLogger<CompactionWorker>.Instance);
-        await worker.StartAsync(Stop);
-        await store.Reclaiming.Task.WaitAsync(Generous, Stop);
+        await worker.StartAsync(Cancellation);
+        await store.Reclaiming.Task.WaitAsync(Generous, Cancellation);
 
-        var finished = worker.Finished(Stop);
+        var finished = worker.Finished(Cancellation);
         var wasEarly = finished.IsCompleted;
         store.Resumed.SetResult();
-        await finished.WaitAsync(Generous, Stop);
-        await worker.StopAsync(Stop);
+        await finished.WaitAsync(Generous, Cancellation);
+        await worker.StopAsync(Cancellation);
 
         Assert.False(wasEarly);
     }

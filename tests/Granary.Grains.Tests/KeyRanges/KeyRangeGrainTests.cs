@@ -14,7 +14,7 @@ namespace Granary.Grains.Tests.KeyRanges;
 /// <summary>Cancellation and trace context reach the leader's grain from a follower.</summary>
 public sealed class KeyRangeGrainTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_queued_write_that_its_caller_cancels_is_never_written()
@@ -44,15 +44,15 @@ public sealed class KeyRangeGrainTests
         using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(5), time);
         silos.Log.Stall();
         var put = silos.Put("in flight", deadline.Token);
-        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Stop);
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
         await TwoSilos.WaitUntil("the leader counts the call", () => calls.Value == 1);
 
         time.Advance(TimeSpan.FromSeconds(5));
 
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => put.WaitAsync(TwoSilos.Timeout, Stop));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => put.WaitAsync(TwoSilos.Timeout, Cancellation));
         await TwoSilos.WaitUntil("the call ends on the leader while the log is stalled", () => calls.Value == 0);
         silos.Log.Resume();
-        await silos.Put("last", Stop);
+        await silos.Put("last", Cancellation);
         Assert.Equal(["in flight", "last"], await silos.Keys());
     }
 
@@ -77,10 +77,10 @@ public sealed class KeyRangeGrainTests
         using var caller = new CancellationTokenSource();
         silos.Log.Stall();
         var put = silos.Put("traced", caller.Token);
-        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Stop);
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
         await TwoSilos.WaitUntil("the leader counts the call", () => calls.Value == 1);
         await caller.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => put.WaitAsync(TwoSilos.Timeout, Stop));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => put.WaitAsync(TwoSilos.Timeout, Cancellation));
         await TwoSilos.WaitUntil("the call ends on the leader", () => calls.Value == 0);
         silos.Log.Resume();
         await TwoSilos.WaitUntil("the write's span ends", () => spans.Any(static span => span.OperationName == "write"));
@@ -98,15 +98,15 @@ public sealed class KeyRangeGrainTests
         using var calls = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().ActiveCalls);
         silos.Log.IsPipelined = true;
         silos.Log.Stall();
-        var first = silos.Put("a", Stop);
-        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Stop);
+        var first = silos.Put("a", Cancellation);
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
 
-        var sameKey = silos.Range.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a"), PrevKv = true }, Caller.Server, Stop).AsTask();
+        var sameKey = silos.Range.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a"), PrevKv = true }, Caller.Server, Cancellation).AsTask();
         await TwoSilos.WaitUntil("the leader has both calls", () => calls.Value == 2);
-        var otherKey = silos.Put("b", Stop);
+        var otherKey = silos.Put("b", Cancellation);
         await TwoSilos.WaitUntil("a second batch is in flight", () => silos.Log.Appends == 2);
         var fromB = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("aa"), RangeEnd = ByteString.CopyFromUtf8("c") };
-        var deletion = silos.Range.DeleteRange(fromB, Caller.Server, null, Stop).AsTask();
+        var deletion = silos.Range.DeleteRange(fromB, Caller.Server, null, Cancellation).AsTask();
         await TwoSilos.WaitUntil("the leader has all calls", () => calls.Value == 4);
         silos.Log.Resume();
 
@@ -123,18 +123,18 @@ public sealed class KeyRangeGrainTests
         using var queued = new InstrumentSum(metrics.Queued);
         using var canceled = new InstrumentSum(metrics.Cancelled);
         silos.Log.Stall();
-        var first = silos.Put("first", Stop);
-        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Stop);
+        var first = silos.Put("first", Cancellation);
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
         var put = silos.Put("canceled", cancellationToken);
         await TwoSilos.WaitUntil("the write is queued on the leader", () => queued.Value == 1);
 
         cancel();
 
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => put.WaitAsync(TwoSilos.Timeout, Stop));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => put.WaitAsync(TwoSilos.Timeout, Cancellation));
         await TwoSilos.WaitUntil("the cancellation reaches the leader", () => canceled.Value == 1);
         silos.Log.Resume();
         await first;
-        await silos.Put("last", Stop);
+        await silos.Put("last", Cancellation);
         Assert.Equal(["first", "last"], await silos.Keys());
     }
 }

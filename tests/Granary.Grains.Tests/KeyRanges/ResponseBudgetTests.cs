@@ -9,10 +9,10 @@ public sealed class ResponseBudgetTests
 {
     private const long Small = ResponseBudget.SmallBytes;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task One_that_finds_no_room_waits_until_it_is_given_back_and_comes_before_those_that_ask_later()
+    public async Task A_reservation_without_memory_waits_for_a_release_and_precedes_later_ones()
     {
         var budget = new ResponseBudget(8 * Small, maxReading: 10);
         var first = new ResponseReservation(budget);
@@ -22,9 +22,9 @@ public sealed class ResponseBudgetTests
 
         using var second = new ResponseReservation(budget);
         Assert.False(second.TryTake());
-        var waiting = second.Take(Stop);
+        var waiting = second.Take(Cancellation);
         using var third = new ResponseReservation(budget);
-        var behind = third.Take(Stop);
+        var behind = third.Take(Cancellation);
         Assert.Equal(2, budget.WaitingCount);
         first.Dispose();
         await waiting;
@@ -34,14 +34,14 @@ public sealed class ResponseBudgetTests
     }
 
     [Fact]
-    public async Task Only_so_many_are_read_at_a_time_however_much_room_there_is()
+    public async Task Concurrent_reads_are_limited_however_much_memory_is_free()
     {
         var budget = new ResponseBudget(1000 * Small, maxReading: 1);
         using var first = new ResponseReservation(budget);
         Assert.True(first.TryTake());
         using var second = new ResponseReservation(budget);
         Assert.False(second.TryTake());
-        var waiting = second.Take(Stop);
+        var waiting = second.Take(Cancellation);
         first.EndReading();
         await waiting;
         first.EndReading();
@@ -59,11 +59,11 @@ public sealed class ResponseBudgetTests
         using var left = new ResponseReservation(budget);
         var waiting = left.Take(leaving.Token);
         using var more = new ResponseReservation(budget);
-        Assert.Equal(EtcdError.TooManyRequests, (await Assert.ThrowsAsync<EtcdException>(() => more.Take(Stop))).Error);
+        Assert.Equal(EtcdError.TooManyRequests, (await Assert.ThrowsAsync<EtcdException>(() => more.Take(Cancellation))).Error);
         await leaving.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         Assert.Equal(0, budget.WaitingCount);
-        var late = more.Take(Stop);
+        var late = more.Take(Cancellation);
         first.Dispose();
         await late;
     }
@@ -95,7 +95,7 @@ public sealed class ResponseBudgetTests
                 {
                     case 0 when calls[at] is null:
                         var share = new ResponseReservation(budget);
-                        calls[at] = (share, share.TryTake() ? Task.CompletedTask : share.Take(Stop));
+                        calls[at] = (share, share.TryTake() ? Task.CompletedTask : share.Take(Cancellation));
                         break;
                     case 1 when calls[at] is { Share.IsTaken: true } reading:
                         reading.Share.GrowTo(size * Small);

@@ -6,7 +6,7 @@ namespace Granary.Grains.Tests.KeyRanges;
 
 public sealed class WriteQueueTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_write_wakes_an_idle_grain_and_none_stays_queued()
@@ -23,14 +23,14 @@ public sealed class WriteQueueTests
                     using var write = Write(CancellationToken.None);
                     if (queue.Enqueue(write))
                     {
-                        _ = Task.Run(TakeAll, Stop);
+                        _ = Task.Run(TakeAll, Cancellation);
                     }
 
-                    await ((Task)write.Completion).WaitAsync(TimeSpan.FromSeconds(60), Stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    await ((Task)write.Completion).WaitAsync(TimeSpan.FromSeconds(60), Cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                     Assert.True(write.Completion.IsFaulted, "a write is left");
                 }
             },
-            Stop)));
+            Cancellation)));
 
         void TakeAll()
         {
@@ -66,10 +66,10 @@ public sealed class WriteQueueTests
     public void Large_writes_neither_delay_a_small_one_by_more_than_a_batch_nor_fill_its_queue()
     {
         var queue = new WriteQueue(100, maxBytes: 3000, maxBatchBytes: 1000, NoMetrics.KeyRanges);
-        Array.ForEach([1001, 1002, 1003, 1, 2], bytes => queue.Enqueue(Write(Stop, bytes)));
+        Array.ForEach([1001, 1002, 1003, 1, 2], bytes => queue.Enqueue(Write(Cancellation, bytes)));
         Assert.Equal([1001], Next());
         Assert.Equal([1, 2], Next());
-        queue.Enqueue(Write(Stop, 3));
+        queue.Enqueue(Write(Cancellation, 3));
         Assert.Equal([1002], Next());
         Assert.Equal([3], Next());
         Assert.False(queue.TryMarkIdle());

@@ -10,11 +10,11 @@ public sealed class LargeLeaseTests
 {
     private const int Keys = 10_000;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public void A_revocation_right_behind_a_deletion_of_its_keys_is_decided_beside_the_batches_and_deletes_nothing_twice()
+    public void A_revocation_right_after_a_deletion_of_its_keys_is_evaluated_in_the_background_and_deletes_nothing_twice()
     {
         using var store = new ReplicatedModel(listedDeletions: 100);
         store.Write(new LeaseGrantRequest { ID = 7, TTL = 100 });
@@ -29,17 +29,17 @@ public sealed class LargeLeaseTests
         Assert.True(store.Replica.HasBulkDeletions);
 
         using var view = store.Replica.View();
-        Assert.Equal(0, view.CountAttached(7, Stop).Count);
+        Assert.Equal(0, view.CountAttached(7, Cancellation).Count);
         var revoke = new LeaseRevokeRequest { ID = 7 };
-        Assert.Throws<BulkDeletionException>(() => new BatchEvaluation(view, evaluatesBulk: false).Revoke(revoke, Stop));
+        Assert.Throws<BulkDeletionException>(() => new BatchEvaluation(view, evaluatesBulk: false).Revoke(revoke, Cancellation));
         var beside = new BatchEvaluation(view, evaluatesBulk: true);
-        beside.Revoke(revoke, Stop);
+        beside.Revoke(revoke, Cancellation);
         Assert.Empty(beside.Commits);
         Assert.Equal((7, 0), (Assert.Single(beside.LeaseChanges).Id, beside.LeaseChanges[0].TtlSeconds));
     }
 
     [Fact]
-    public void What_deletes_the_keys_of_a_lease_says_which_range_they_are_in()
+    public void The_deletion_of_the_keys_of_a_lease_names_their_range()
     {
         using var store = new ReplicatedModel(listedDeletions: 100);
         store.Write(new LeaseGrantRequest { ID = 7, TTL = 100 });
@@ -50,7 +50,7 @@ public sealed class LargeLeaseTests
 
         using var view = store.Replica.View();
         var evaluation = new BatchEvaluation(view, evaluatesBulk: true, listedDeletions: 100);
-        evaluation.Revoke(new LeaseRevokeRequest { ID = 7 }, Stop);
+        evaluation.Revoke(new LeaseRevokeRequest { ID = 7 }, Cancellation);
         var bulk = Assert.Single(Assert.Single(evaluation.Commits)).Bulk!;
         Assert.Equal((400, new KeyRange(Key(50), KeyRange.Successor(Key(449)))), (bulk.Count, bulk.Within));
     }

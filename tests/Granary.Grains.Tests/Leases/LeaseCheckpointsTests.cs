@@ -42,7 +42,7 @@ public sealed class LeaseCheckpointsTests : IDisposable
         _time.Advance(TimeSpan.FromSeconds(60.5));
     }
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose()
     {
@@ -55,16 +55,16 @@ public sealed class LeaseCheckpointsTests : IDisposable
     [Fact]
     public async Task A_lease_that_has_aged_enough_is_stored_with_its_time_rounded_up()
     {
-        await _checkpoints.WriteRound(minAgeSeconds: 61, Stop);
+        await _checkpoints.WriteRound(minAgeSeconds: 61, Cancellation);
         Assert.Equal((0L, 5), (Stored(), _replica.State.Format));
-        await _checkpoints.WriteRound(minAgeSeconds: 60, Stop);
+        await _checkpoints.WriteRound(minAgeSeconds: 60, Cancellation);
         Assert.Equal((40L, 7), (Stored(), _replica.State.Format));
     }
 
     [Fact]
     public async Task A_later_limit_does_not_lower_the_store_format()
     {
-        await _checkpoints.WriteRound(1, Stop);
+        await _checkpoints.WriteRound(1, Cancellation);
         await _log.Administer(new LimitRecord(new() { Prefix = ByteString.Empty, MaxKeys = 1 }), Caller.Server);
         Assert.Equal(7, _replica.State.Format);
     }
@@ -76,7 +76,7 @@ public sealed class LeaseCheckpointsTests : IDisposable
     {
         _clusterVersion = clusterVersion;
         _logRuns.Reset();
-        var round = _checkpoints.WriteRound(1, Stop);
+        var round = _checkpoints.WriteRound(1, Cancellation);
         Assert.True(_timers.TryRenew(_lease));
         var clearing = _checkpoints.Clear([_lease]);
         Assert.True(_lease.MayHaveCheckpoint && !clearing.IsCompleted);
@@ -89,10 +89,10 @@ public sealed class LeaseCheckpointsTests : IDisposable
     [Fact]
     public async Task A_renewal_fails_if_its_checkpoint_cannot_be_cleared()
     {
-        await _checkpoints.WriteRound(1, Stop);
+        await _checkpoints.WriteRound(1, Cancellation);
         _log.EndTerm();
         _time.Advance(TimeSpan.FromSeconds(10));
-        await _checkpoints.WriteRound(1, Stop);
+        await _checkpoints.WriteRound(1, Cancellation);
         Assert.Equal(EtcdError.LeaderChanged, (await Assert.ThrowsAsync<EtcdException>(() => _checkpoints.Clear([_lease]))).Error);
         Assert.True(_lease.MayHaveCheckpoint);
     }
@@ -100,7 +100,7 @@ public sealed class LeaseCheckpointsTests : IDisposable
     [Fact]
     public async Task An_earlier_term_writes_no_checkpoint()
     {
-        await new LeaseCheckpoints(_log.Term - 1, _timers, () => [], _log).WriteRound(1, Stop);
+        await new LeaseCheckpoints(_log.Term - 1, _timers, () => [], _log).WriteRound(1, Cancellation);
         Assert.Equal(0, Stored());
     }
 
@@ -108,14 +108,14 @@ public sealed class LeaseCheckpointsTests : IDisposable
     public async Task An_id_that_is_being_granted_gets_no_checkpoint()
     {
         _granting.Add(Id);
-        await _checkpoints.WriteRound(1, Stop);
+        await _checkpoints.WriteRound(1, Cancellation);
         Assert.Equal(0, Stored());
     }
 
     [Fact]
     public async Task After_an_outage_a_lease_restarts_from_its_checkpoint()
     {
-        await _checkpoints.WriteRound(1, Stop);
+        await _checkpoints.WriteRound(1, Cancellation);
         _timers.RenewAll();
         Assert.Equal(TimeSpan.FromSeconds(40), _timers.Remaining(_lease));
     }

@@ -15,16 +15,16 @@ public sealed class LeaseGrainTests
 
     private readonly FakeTimeProvider _time = new(DateTimeOffset.UtcNow);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task An_expired_lease_deletes_its_keys_and_no_others()
     {
         await using var silos = await TwoSilos.Start(_time);
-        await Grain(silos).Grant(new LeaseGrantRequest { ID = Id, TTL = TtlSeconds }, Caller.Server, Stop);
-        await silos.Put("attached 1", Id, Stop);
-        await silos.Put("attached 2", Id, Stop);
-        var before = await silos.Put("other", Stop);
+        await Grain(silos).Grant(new LeaseGrantRequest { ID = Id, TTL = TtlSeconds }, Caller.Server, Cancellation);
+        await silos.Put("attached 1", Id, Cancellation);
+        await silos.Put("attached 2", Id, Cancellation);
+        var before = await silos.Put("other", Cancellation);
 
         Assert.Equal(1, await Advance(silos, TtlSeconds - 1));
         Assert.Equal(["attached 1", "attached 2", "other"], await silos.Keys());
@@ -39,11 +39,11 @@ public sealed class LeaseGrainTests
     public async Task A_keep_alive_restarts_the_ttl()
     {
         await using var silos = await TwoSilos.Start(_time);
-        await Grain(silos).Grant(new LeaseGrantRequest { ID = Id, TTL = TtlSeconds }, Caller.Server, Stop);
-        await silos.Put("attached", Id, Stop);
+        await Grain(silos).Grant(new LeaseGrantRequest { ID = Id, TTL = TtlSeconds }, Caller.Server, Cancellation);
+        await silos.Put("attached", Id, Cancellation);
         await Advance(silos, TtlSeconds - 1);
 
-        await Grain(silos).KeepAlive([Id], Caller.Server, Stop);
+        await Grain(silos).KeepAlive([Id], Caller.Server, Cancellation);
 
         Assert.Equal(1, await Advance(silos, TtlSeconds - 1));
         Assert.Equal(["attached"], await silos.Keys());
@@ -53,7 +53,7 @@ public sealed class LeaseGrainTests
         silos.Grains.GetGrain<ILeaseGrain>(LeaseGrainKey.Of(TwoSilos.Term, LeaseGrainKey.SlotOf(Id)));
 
     private static async Task<LeaseTimeToLiveResponse> TimeToLive(TwoSilos silos) =>
-        await Grain(silos).TimeToLive(new LeaseTimeToLiveRequest { ID = Id }, Caller.Server, Stop);
+        await Grain(silos).TimeToLive(new LeaseTimeToLiveRequest { ID = Id }, Caller.Server, Cancellation);
 
     /// <summary>Advances the clock and returns the remaining TTL. The grain reads the clock after each step, or it would count a pause.</summary>
     private async Task<long> Advance(TwoSilos silos, int seconds)
@@ -77,5 +77,5 @@ public sealed class LeaseGrainTests
             return (await TimeToLive(silos)).TTL == -1 && !(await silos.Keys()).Contains("attached 1");
         },
         TwoSilos.Timeout,
-        Stop);
+        Cancellation);
 }

@@ -79,7 +79,7 @@ public sealed class LeaseTimersTests
         }, iter: 3000);
 
     [Fact]
-    public void While_nobody_can_renew_no_lease_ages_and_afterwards_all_may_begin_anew()
+    public void While_no_client_can_renew_no_lease_ages_and_afterwards_all_may_restart()
     {
         var time = new FakeTimeProvider();
         var timers = new LeaseTimers(time, NoMetrics.Leases);
@@ -99,7 +99,7 @@ public sealed class LeaseTimersTests
 
     // A revocation may complete after the next grant.
     [Fact]
-    public void What_ends_an_earlier_lease_of_the_same_id_does_not_end_this_one()
+    public void The_end_of_an_earlier_lease_with_the_same_ID_does_not_end_this_one()
     {
         var timers = new LeaseTimers(new FakeTimeProvider(), NoMetrics.Leases);
         timers.Add(1, 3);

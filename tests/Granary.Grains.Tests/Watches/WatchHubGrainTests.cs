@@ -14,7 +14,7 @@ namespace Granary.Grains.Tests.Watches;
 /// <summary>The follower's hub serves watchers from the follower's own replica.</summary>
 public sealed class WatchHubGrainTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task The_commit_stream_delivers_a_write_to_a_watcher_on_the_follower()
@@ -25,8 +25,8 @@ public sealed class WatchHubGrainTests
         await client.Create(new WatchCreateRequest { Key = ByteString.CopyFromUtf8("watched") });
         Assert.True((await client.Read()).Created);
 
-        await silos.Put("other", Stop);
-        var put = await silos.Put("watched", Stop);
+        await silos.Put("other", Cancellation);
+        var put = await silos.Put("watched", Cancellation);
 
         var delivered = Assert.Single((await client.Read()).Events).Kv;
         Assert.Equal(("watched", put.Header.Revision), (delivered.Key.ToStringUtf8(), delivered.ModRevision));
@@ -44,14 +44,14 @@ public sealed class WatchHubGrainTests
 
         using var view = silos.Leader.GetRequiredService<Replica>().View();
         var group = new BatchEvaluation(view);
-        group.Write(Put("watched", 1).RequestPut, Caller.Server, Stop);
+        group.Write(Put("watched", 1).RequestPut, Caller.Server, Cancellation);
         for (var i = 0; i < 20; i++)
         {
-            group.Write(Put($"large/{i}", 1 << 20).RequestPut, Caller.Server, Stop);
+            group.Write(Put($"large/{i}", 1 << 20).RequestPut, Caller.Server, Cancellation);
         }
 
         await silos.Log.Append(new CommitBatch(group, EvaluatedAt: 0, Term: 1, Ranges: [], Requests: []));
-        var last = await silos.Put("watched", Stop);
+        var last = await silos.Put("watched", Cancellation);
 
         Assert.Equal(group.FirstRevision, (await client.Read()).Events[0].Kv.ModRevision);
         var streams = silos.Follower.GetRequiredService<WatchStreams>();
@@ -69,7 +69,7 @@ public sealed class WatchHubGrainTests
         var pin = silos.Follower.GetRequiredService<Replica>().Pin;
         for (var i = 0; i < 3; i++)
         {
-            var revision = (await silos.Put("other", Stop)).Header.Revision;
+            var revision = (await silos.Put("other", Cancellation)).Header.Revision;
             await TwoSilos.WaitUntil("the hub has passed the commit", () => streams.DeliveredRevision == revision);
             Assert.True(pin.TryRemove(revision));
         }
@@ -81,7 +81,7 @@ public sealed class WatchHubGrainTests
         await using var silos = await TwoSilos.Start();
         using var stalled = new InstrumentSum(silos.Follower.GetRequiredService<WatchMetrics>().Stalled);
         var txn = new TxnRequest { Success = { Put("large/1", 1 << 20), Put("large/2", 1 << 20), Put("small", 1) } };
-        var revision = (await silos.Range.Txn(txn, Caller.Server, null, Stop))!.Header.Revision;
+        var revision = (await silos.Range.Txn(txn, Caller.Server, null, Cancellation))!.Header.Revision;
         var client = new Client(silos, capacityBytes: 1 << 10);
         await client.Create(new WatchCreateRequest
         {
@@ -128,7 +128,7 @@ public sealed class WatchHubGrainTests
 
         public async Task<WatchResponse> Read()
         {
-            await _sendBuffer.WaitToTake(Stop).WaitAsync(TwoSilos.Timeout, Stop);
+            await _sendBuffer.WaitToTake(Cancellation).WaitAsync(TwoSilos.Timeout, Cancellation);
             Assert.True(_sendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain));
             if (hasSpaceAgain)
             {

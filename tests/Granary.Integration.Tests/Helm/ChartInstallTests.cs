@@ -26,12 +26,12 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         var authority = new Authority(files, "ca");
         var client = authority.Issue("client", hasAddress: false);
         var backupKey = Path.Combine(files, "backup.key");
-        await File.WriteAllTextAsync(backupKey, RandomNumberGenerator.GetHexString(64) + "\n", Stop);
+        await File.WriteAllTextAsync(backupKey, RandomNumberGenerator.GetHexString(64) + "\n", Cancellation);
         await release.CreateTlsSecret("server", authority, authority.Issue("server", "granary.secure.svc", hasAddress: false));
         await release.CreateTlsSecret("peer", authority, authority.Issue("peer", "*.granary-peers.secure.svc", hasAddress: false));
         await release.CreateTlsSecret("job", authority, client);
         await release.CreateSecret("root", ("password", "secret"));
-        await release.CreateSecret("backup-key", ("key", await File.ReadAllTextAsync(backupKey, Stop)));
+        await release.CreateSecret("backup-key", ("key", await File.ReadAllTextAsync(backupKey, Cancellation)));
 
         Assert.Contains("https://granary.secure.svc:2379", await release.Apply(Values), StringComparison.Ordinal);
 
@@ -49,10 +49,10 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await release.Etcdctl([.. root, "del", "color"]);
         await Eventually.Holds(
             "the backup has the deletion",
-            async () => (await Tool.Granary(Stop, "backup", "changes", backup, "--deletions", "--key-file", backupKey)).Output.Contains("color", StringComparison.Ordinal),
+            async () => (await Tool.Granary(Cancellation, "backup", "changes", backup, "--deletions", "--key-file", backupKey)).Output.Contains("color", StringComparison.Ordinal),
             Generous,
-            Stop);
-        Assert.NotEqual(0, (await Tool.Granary(Stop, "backup", "verify", backup)).ExitCode);
+            Cancellation);
+        Assert.NotEqual(0, (await Tool.Granary(Cancellation, "backup", "verify", backup)).ExitCode);
     }
 
     [Fact]
@@ -65,7 +65,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
 
         await release.Apply(Values, "readReplicas.count=2");
         await release.Kubelet.RunUntil(
-            "the replicas are ready", () => Task.FromResult(release.Kubelet.Pods.Count(pod => pod.Status.IsReady) == 3), Stop);
+            "the replicas are ready", () => Task.FromResult(release.Kubelet.Pods.Count(pod => pod.Status.IsReady) == 3), Cancellation);
 
         await release.Etcdctl(Replicas, "put", "color", "blue");
         Assert.Equal("blue", await release.Etcdctl(Replicas, "get", "color", "--print-value-only"));
@@ -91,7 +91,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         Assert.Equal(["granary-0", "granary-1", "granary-2", "granary-3"], members.Keys);
 
         await release.Etcdctl(FirstMember, "member", "remove", members["granary-3"]);
-        await release.Kubelet.RunUntil("the removed member exits", () => Task.FromResult(release.Kubelet.Pods[3].ExitCode is not null), Stop);
+        await release.Kubelet.RunUntil("the removed member exits", () => Task.FromResult(release.Kubelet.Pods[3].ExitCode is not null), Cancellation);
         await release.Apply(Values, "replicas=3", "raft.confirmReplicas=3");
         Assert.Equal(["granary-0", "granary-1", "granary-2"], (await StartedMembers(release, FirstMember)).Keys);
 
@@ -101,18 +101,18 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         // The manual's steps for a lost volume.
         var lost = release.Kubelet.Pods[2];
         await release.Etcdctl(FirstMember, "member", "remove", members[lost.Name]);
-        await release.Kubelet.RunUntil("the removed member exits", () => Task.FromResult(lost.ExitCode is not null), Stop);
+        await release.Kubelet.RunUntil("the removed member exits", () => Task.FromResult(lost.ExitCode is not null), Cancellation);
         await AddMember(lost.Name);
         Directory.Delete(release.Node.Volume($"data-{lost.Name}"), recursive: true);
         await release.Kubectl("delete", "pod", lost.Name, "--wait=false");
-        await release.Kubelet.RunUntil("its new pod is ready", () => Task.FromResult(release.Kubelet.Pods is [_, _, _, _, { Status.IsReady: true }]), Stop);
+        await release.Kubelet.RunUntil("its new pod is ready", () => Task.FromResult(release.Kubelet.Pods is [_, _, _, _, { Status.IsReady: true }]), Cancellation);
         Assert.NotEqual(members[lost.Name], (await StartedMembers(release, FirstMember))[lost.Name]);
 
         Task AddMember(string name) => Eventually.Holds(
             "the cluster accepts a member",
             async () => (await release.TryEtcdctl(FirstMember, "member", "add", name, $"--peer-urls=https://{name}.granary-peers.scale.svc:2380")).ExitCode == 0,
             Generous,
-            Stop);
+            Cancellation);
     }
 
     [Fact]
@@ -131,9 +131,9 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await using var release = await Release.Prepare(store.Kubernetes, "postgres");
 
         // The node cannot reach this machine's ports, so the members connect through a socket file.
-        await using var database = await PostgresServer.Start(Stop);
-        await database.Kill(Stop);
-        await database.StartAgain(Stop, "-k", release.Node.Volume("socket"));
+        await using var database = await PostgresServer.Start(Cancellation);
+        await database.Kill(Cancellation);
+        await database.StartAgain(Cancellation, "-k", release.Node.Volume("socket"));
         await release.CreateSecret("db", ("connection", $"host=/run/postgresql port={database.Port} user=granary dbname=postgres"));
         await release.CreateSecret("root", ("password", AwkwardText + "\n"));
 
@@ -141,7 +141,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
 
         static string[] Root(int member) => [$"--endpoints=granary-{member}.granary-peers.postgres.svc:2379", "--user=root", $"--password={AwkwardText}"];
         await release.Etcdctl([.. Root(0), "put", "color", "blue"]);
-        Assert.Equal(1L, await database.Execute("SELECT count(*) FROM pg_namespace WHERE nspname = 'My $(POD_NAME) #1'", Stop));
+        Assert.Equal(1L, await database.Execute("SELECT count(*) FROM pg_namespace WHERE nspname = 'My $(POD_NAME) #1'", Cancellation));
         var auth = await release.Etcdctl([.. Root(1), "auth", "status"]);
         Assert.Contains("Authentication Status: true", auth, StringComparison.Ordinal);
 
@@ -167,7 +167,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
               "versions": [{"name": "v1", "served": true, "storage": true,
                "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}
             """,
-            Stop);
+            Cancellation);
         await using var release = await Release.Prepare(store.Kubernetes, "single");
         await release.Kubectl("wait", "--for=condition=Established", "crd/servicemonitors.monitoring.coreos.com", "--timeout=120s");
         var text = JsonSerializer.Serialize(AwkwardText);
@@ -191,14 +191,14 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await release.Etcdctl("--endpoints=localhost:2379", "put", "color", "blue");
         Assert.True(File.Exists(Path.Combine(release.Node.Volume("data-granary-0"), AwkwardText)));
         var pod = release.Kubelet.Pods.Single();
-        Assert.Equal(AwkwardText, (await Container.Resolve(pod.Manifest, pod.Address, store.Kubernetes, release.Node, Stop)).Variables["TEXT"]);
+        Assert.Equal(AwkwardText, (await Container.Resolve(pod.Manifest, pod.Address, store.Kubernetes, release.Node, Cancellation)).Variables["TEXT"]);
         Assert.Equal($"{AwkwardText} 1.10", await release.Kubectl("get", "pod/granary-0", "--output=jsonpath={.metadata.annotations.text} {.metadata.labels.version}"));
 
-        var monitor = (await store.Kubernetes.Get("/apis/monitoring.coreos.com/v1/namespaces/single/servicemonitors/granary", Stop))["spec"]!;
+        var monitor = (await store.Kubernetes.Get("/apis/monitoring.coreos.com/v1/namespaces/single/servicemonitors/granary", Cancellation))["spec"]!;
         var selector = string.Join(',', monitor["selector"]!["matchLabels"]!.AsObject().Select(static label => $"{label.Key}={label.Value}"));
         var endpoint = monitor["endpoints"]![0]!;
         var port = await release.Kubectl("get", "services", $"--selector={selector}", $$"""--output=jsonpath={.items[*].spec.ports[?(@.name=="{{endpoint["port"]}}")].port}""");
-        Assert.Contains("etcd_server_has_leader 1", (await release.Node.Run(["curl", $"http://{pod.Address}:{port}{endpoint["path"]}"], Stop)).Output, StringComparison.Ordinal);
+        Assert.Contains("etcd_server_has_leader 1", (await release.Node.Run(["curl", $"http://{pod.Address}:{port}{endpoint["path"]}"], Cancellation)).Output, StringComparison.Ordinal);
         await release.Kubectl("wait", "poddisruptionbudget/granary", "--for=jsonpath={.status.currentHealthy}=1", "--timeout=120s");
     }
 
@@ -211,8 +211,8 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         Assert.All(release.Kubelet.Pods, static pod => Assert.Contains("--peer-client-cert-auth", Arguments(pod)));
 
         var lowest = release.Kubelet.Pods.Single(static pod => pod.Name == "granary-0");
-        await lowest.Daemon.Kill(Stop);
-        await release.Kubelet.RunUntil("the pod is not ready", () => Task.FromResult(!lowest.Status.IsReady), Stop);
+        await lowest.Daemon.Kill(Cancellation);
+        await release.Kubelet.RunUntil("the pod is not ready", () => Task.FromResult(!lowest.Status.IsReady), Cancellation);
         Assert.Contains("not ready: granary-0.", (await release.TryApply(Values, "logFormat=text")).Error, StringComparison.Ordinal);
 
         // Upgrades that replace no pod are still possible.
@@ -224,7 +224,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
 
         await release.Kubectl("delete", "pod", lowest.Name, "--wait=false");
         await release.Kubelet.RunUntil(
-            "its new pod is ready", () => Task.FromResult(release.Kubelet.Pods is [_, _, _, { Status.IsReady: true }]), Stop);
+            "its new pod is ready", () => Task.FromResult(release.Kubelet.Pods is [_, _, _, { Status.IsReady: true }]), Cancellation);
         await SetStrategy("null");
         await release.Apply(Values, "logFormat=text");
         Assert.Equal(["granary-0", "granary-2", "granary-1"], release.Kubelet.Pods.Skip(3).Select(static pod => pod.Name));
@@ -243,13 +243,13 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await using var release = await Release.Prepare(store.Kubernetes, "lost");
         var kubelet = release.Kubelet;
         await release.Apply(Values);
-        await kubelet.RunUntil("the Jobs have finished", () => Task.FromResult(kubelet.Jobs.All(static job => job.ExitCode == 0)), Stop);
+        await kubelet.RunUntil("the Jobs have finished", () => Task.FromResult(kubelet.Jobs.All(static job => job.ExitCode == 0)), Cancellation);
 
         await LoseVolumes();
         await kubelet.RunUntil(
             "the new pods wait for their cluster, or found one",
             () => Task.FromResult(kubelet.Pods.Skip(2).Count(static pod => pod.Status.IsReady || IsWaiting(pod)) == 2),
-            Stop);
+            Cancellation);
         Assert.DoesNotContain(kubelet.Pods.Skip(2), static pod => pod.Status.IsReady);
 
         // An upgrade that finds no ready member keeps the record.
@@ -259,7 +259,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         // The manual's steps to start from scratch.
         Assert.Equal("", (await release.TryApply(Values, "raft.initialClusterState=new")).Error);
         await LoseVolumes();
-        await kubelet.RunUntil("a cluster forms", () => Task.FromResult(kubelet.Pods.Skip(4).Any(static pod => pod.Status.IsReady)), Stop);
+        await kubelet.RunUntil("a cluster forms", () => Task.FromResult(kubelet.Pods.Skip(4).Any(static pod => pod.Status.IsReady)), Cancellation);
 
         static bool IsWaiting(Kubelet.Pod pod) => pod.Log.Contains("the members in --initial-cluster", StringComparison.Ordinal);
 
@@ -267,7 +267,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         {
             foreach (var pod in kubelet.Pods.TakeLast(2))
             {
-                await pod.Daemon.Kill(Stop);
+                await pod.Daemon.Kill(Cancellation);
                 Directory.Delete(release.Node.Volume($"data-{pod.Name}"), recursive: true);
             }
 
@@ -282,7 +282,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         const string Endpoint = "--endpoints=granary.released.svc:2379";
         await using var release = await Release.Prepare(store.Kubernetes, "released");
         release.ChartDirectory = release.Node.Volume("chart");
-        await Chart.Export("f94ac1f", release.ChartDirectory, Stop);
+        await Chart.Export("f94ac1f", release.ChartDirectory, Cancellation);
         await release.Apply(Values);
         await release.Etcdctl(Endpoint, "put", "color", "blue");
 

@@ -25,25 +25,25 @@ public sealed class ChartOidcTests : IntegrationTest
 
         await using var server = Server.NotStarted(Product.Granary, "--engine=memory", "--bcrypt-cost=4");
         server.Flags.Add(Literal("- (\"--oidc-issuer=.*)").Replace("/etc/granary/oidc-0", server.Home, StringComparison.Ordinal));
-        await File.WriteAllTextAsync(Path.Combine(server.Home, "keys.json"), issuer.KeySet, Stop);
+        await File.WriteAllTextAsync(Path.Combine(server.Home, "keys.json"), issuer.KeySet, Cancellation);
 
         // The server's own JSON web tokens must work alongside the issuer's.
-        await File.WriteAllTextAsync(Path.Combine(server.Home, "secret"), new string('s', 64), Stop);
+        await File.WriteAllTextAsync(Path.Combine(server.Home, "secret"), new string('s', 64), Cancellation);
         server.Flags.Add("--auth-token=jwt,sign-method=HS256,priv-key=secret");
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         var claims = issuer.Claims("ann", "R&D \"$(x)\" \\ é");
         claims["iss"] = url;
         Assert.Matches("(?s)oidc:corp:ann.*no rule matches.*authentication is disabled", await WhoAmI());
 
         // An install, and an upgrade that finds everything in place.
-        await Repository.Tool("get-curl", Stop);
+        await Repository.Tool("get-curl", Cancellation);
         for (var run = 0; run < 2; run++)
         {
             var script = Tool.Start(
                 "sh",
                 ["-c", Literal(@"command: \[sh, -c, (.*ROOT_PASSWORD.*)\]")],
                 ("ENDPOINT", server.Address), ("ROOT_PASSWORD", "root"), ("RULE_CALLS", Literal(@"name: RULE_CALLS\s+value: (.*)")));
-            var job = await Tool.End(script, Stop);
+            var job = await Tool.End(script, Cancellation);
             Assert.True(job.ExitCode == 0, job.All);
         }
 
@@ -52,7 +52,7 @@ public sealed class ChartOidcTests : IntegrationTest
         async Task<string> WhoAmI()
         {
             var whoami = Tool.StartGranary("whoami", $"--endpoints={server.Endpoint}", "--token-file=/dev/stdin");
-            return (await Tool.End(whoami, Stop, issuer.Key.Sign(claims))).All;
+            return (await Tool.End(whoami, Cancellation, issuer.Key.Sign(claims))).All;
         }
 
         // As Kubernetes passes it to the container.
@@ -72,7 +72,7 @@ public sealed class ChartOidcTests : IntegrationTest
     private static async Task<string> Render(string values)
     {
         const string Common = "image: {repository: granary}\nauth: {enabled: true, existingSecret: root}\n";
-        var run = await Chart.Run(["template", "store"], Common + values, Stop);
+        var run = await Chart.Run(["template", "store"], Common + values, Cancellation);
         Assert.True(run.ExitCode == 0, run.All);
         return run.Output;
     }

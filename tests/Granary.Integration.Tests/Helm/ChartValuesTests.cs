@@ -21,7 +21,7 @@ public sealed class ChartValuesTests : IntegrationTest
         // The lint only logs a refusal by the chart's templates, so rendering must succeed too.
         foreach (var command in (string[][])[["lint", "--strict"], ["template", "store"]])
         {
-            var run = await Chart.Run(command, Image + values, Stop);
+            var run = await Chart.Run(command, Image + values, Cancellation);
             Assert.True(run.ExitCode == 0, run.All);
         }
     }
@@ -72,7 +72,7 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("v1.27.0-eks-1", 1, true)]
     public async Task Read_replicas_need_Kubernetes_1_27(string version, int count, bool isAccepted)
     {
-        var run = await Chart.Run(["template", "store", $"--kube-version={version}", $"--set=readReplicas.count={count}"], Image, Stop);
+        var run = await Chart.Run(["template", "store", $"--kube-version={version}", $"--set=readReplicas.count={count}"], Image, Cancellation);
         Assert.Equal((isAccepted, !isAccepted), (run.ExitCode == 0, run.Error.Contains("needs Kubernetes 1.27", StringComparison.Ordinal)));
     }
 
@@ -80,7 +80,7 @@ public sealed class ChartValuesTests : IntegrationTest
     public async Task Every_released_value_is_accepted()
     {
         var released = Path.Combine(Repository.Root, "tests", "Granary.Server.Tests", "Releases", "chart-values.yaml");
-        var run = await Chart.Run(["template", "store", $"--values={released}"], Image, Stop);
+        var run = await Chart.Run(["template", "store", $"--values={released}"], Image, Cancellation);
         Assert.True(run.ExitCode == 0, run.All);
     }
 
@@ -88,9 +88,9 @@ public sealed class ChartValuesTests : IntegrationTest
     [Fact]
     public async Task Rendering_without_a_cluster_is_repeatable_and_keeps_the_peer_settings()
     {
-        var run = await Chart.Run(["template", "store"], Image, Stop);
+        var run = await Chart.Run(["template", "store"], Image, Cancellation);
         Assert.Contains("--peer-auto-tls", run.Output, StringComparison.Ordinal);
-        Assert.Equal(run, await Chart.Run(["template", "store"], Image, Stop));
+        Assert.Equal(run, await Chart.Run(["template", "store"], Image, Cancellation));
     }
 
     [Fact]
@@ -106,7 +106,7 @@ public sealed class ChartValuesTests : IntegrationTest
 
     private static async Task<string> Refusal(string release, string values)
     {
-        var run = await Chart.Run(["template", release], values, Stop);
+        var run = await Chart.Run(["template", release], values, Cancellation);
         Assert.NotEqual(0, run.ExitCode);
         return run.Error;
     }

@@ -24,15 +24,15 @@ internal sealed class Release : IAsyncDisposable
     /// <summary>The chart to apply; null for the current one.</summary>
     public string? ChartDirectory { get; set; }
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Creates the namespace and its node. Nothing is installed yet.</summary>
     public static async Task<Release> Prepare(ControlPlane kubernetes, string @namespace)
     {
         await kubernetes.Create(
             $$$$"""{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "{{{{@namespace}}}}", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}""",
-            Stop);
-        return new Release(kubernetes, @namespace, await Node.Start(Stop));
+            Cancellation);
+        return new Release(kubernetes, @namespace, await Node.Start(Cancellation));
     }
 
     public Task CreateSecret(string name, params (string Key, string Value)[] data) => _kubernetes.Create(
@@ -43,7 +43,7 @@ internal sealed class Release : IAsyncDisposable
             metadata = new { name, @namespace = _namespace },
             stringData = data.ToDictionary(),
         }),
-        Stop);
+        Cancellation);
 
     /// <summary>Creates a Secret with the keys that cert-manager writes.</summary>
     public Task CreateTlsSecret(string name, Authority authority, (string CertificateFile, string KeyFile) issued) => CreateSecret(
@@ -54,7 +54,7 @@ internal sealed class Release : IAsyncDisposable
     /// <param name="overrides">Values in the syntax of <c>--set</c>, or flags of Helm.</param>
     public async Task<Tool> TryApply(string values, params string[] overrides)
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var helm = Chart.Run(
             [
                 "upgrade", "--install", "granary", $"--kubeconfig={_kubernetes.ConfigurationFile}", $"--namespace={_namespace}",
@@ -65,7 +65,7 @@ internal sealed class Release : IAsyncDisposable
             ChartDirectory);
         try
         {
-            await Kubelet.RunUntil("Helm exits", () => Task.FromResult(helm.IsCompleted), Stop);
+            await Kubelet.RunUntil("Helm exits", () => Task.FromResult(helm.IsCompleted), Cancellation);
             return await helm;
         }
         finally
@@ -83,12 +83,12 @@ internal sealed class Release : IAsyncDisposable
             "all pods are updated and ready",
             async () =>
             {
-                var set = await _kubernetes.Get($"/apis/apps/v1/namespaces/{_namespace}/statefulsets/granary", Stop);
+                var set = await _kubernetes.Get($"/apis/apps/v1/namespaces/{_namespace}/statefulsets/granary", Cancellation);
                 var (status, replicas) = (set["status"]!, (int?)set["spec"]!["replicas"]);
                 return (int?)status["observedGeneration"] == (int?)set["metadata"]!["generation"]
                     && ((string[])["replicas", "updatedReplicas", "readyReplicas"]).All(count => (int?)status[count] == replicas);
             },
-            Stop);
+            Cancellation);
         return helm.Output;
     }
 
@@ -96,13 +96,13 @@ internal sealed class Release : IAsyncDisposable
     public async Task Uninstall()
     {
         string[] command = ["uninstall", "granary", $"--kubeconfig={_kubernetes.ConfigurationFile}", $"--namespace={_namespace}"];
-        var helm = await Tool.End(Tool.Start(await Chart.Program.Value, command), Stop);
+        var helm = await Tool.End(Tool.Start(await Chart.Program.Value, command), Cancellation);
         Assert.True(helm.ExitCode == 0, helm.All);
-        await Kubelet.RunUntil("the members exit", () => Task.FromResult(Kubelet.Pods.All(static pod => pod.ExitCode is not null)), Stop);
+        await Kubelet.RunUntil("the members exit", () => Task.FromResult(Kubelet.Pods.All(static pod => pod.ExitCode is not null)), Cancellation);
     }
 
     /// <summary>Runs etcdctl on the node.</summary>
-    public Task<Tool> TryEtcdctl(params string[] arguments) => Node.Run([EtcdBinaries.Etcdctl, "--dial-timeout=20s", "--command-timeout=60s", .. arguments], Stop);
+    public Task<Tool> TryEtcdctl(params string[] arguments) => Node.Run([EtcdBinaries.Etcdctl, "--dial-timeout=20s", "--command-timeout=60s", .. arguments], Cancellation);
 
     /// <summary>Like <see cref="TryEtcdctl"/>, but requires success and returns the output.</summary>
     public async Task<string> Etcdctl(params string[] arguments)
@@ -112,7 +112,7 @@ internal sealed class Release : IAsyncDisposable
         return run.Output.Trim();
     }
 
-    public Task<string> Kubectl(params string[] arguments) => _kubernetes.Kubectl(Stop, [$"--namespace={_namespace}", .. arguments]);
+    public Task<string> Kubectl(params string[] arguments) => _kubernetes.Kubectl(Cancellation, [$"--namespace={_namespace}", .. arguments]);
 
     public async ValueTask DisposeAsync()
     {

@@ -17,35 +17,35 @@ public sealed class FailoverTests : IntegrationTest
     [InlineData(ClusterEngine.Postgres)]
     public async Task Nothing_that_was_created_is_lost_or_missed_by_a_watch_when_leaders_are_killed(ClusterEngine engine)
     {
-        await using var silos = await MemberGroup.Start(Product.Granary, engine, 3, Stop);
-        await using var kubernetes = await ControlPlane.Start([$"--etcd-servers={string.Join(',', silos.Servers.Select(static silo => silo.Address))}"], Stop);
-        await using var watch = await ObjectWatch.Start(kubernetes, Path, Stop);
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        await using var silos = await MemberGroup.Start(Product.Granary, engine, 3, Cancellation);
+        await using var kubernetes = await ControlPlane.Start([$"--etcd-servers={string.Join(',', silos.Servers.Select(static silo => silo.Address))}"], Cancellation);
+        await using var watch = await ObjectWatch.Start(kubernetes, Path, Cancellation);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var created = new ConcurrentQueue<string>();
         var longest = new TimeSpan[Writers];
         var writers = Enumerable.Range(0, Writers).Select(Write).ToList();
         for (var kill = 0; kill < Kills; kill++)
         {
             await MoreAreCreated();
-            var leader = await silos.AwaitLeader(Generous, Stop);
-            await leader.Kill(Stop);
+            var leader = await silos.AwaitLeader(Generous, Cancellation);
+            await leader.Kill(Cancellation);
             await MoreAreCreated();
-            await leader.StartAgain(Stop);
+            await leader.StartAgain(Cancellation);
         }
 
         await ending.CancelAsync();
         await Task.WhenAll(writers);
         TestContext.Current.TestOutputHelper!.WriteLine($"{created.Count} objects created over {Kills} SIGKILLs, none in longer than {longest.Max().TotalSeconds:F1} s");
 
-        var there = (await kubernetes.Names(Path, pageSize: 500, Stop)).ToHashSet();
+        var there = (await kubernetes.Names(Path, pageSize: 500, Cancellation)).ToHashSet();
         Assert.Empty(created.Except(there));
-        await Eventually.Holds("the watch has told of all", () => Task.FromResult(there.IsSubsetOf(watch.Events.Select(static told => told.Name))), Generous, Stop);
+        await Eventually.Holds("the watch has told of all", () => Task.FromResult(there.IsSubsetOf(watch.Events.Select(static told => told.Name))), Generous, Cancellation);
         Assert.Equal(watch.Events.Distinct(), watch.Events);
 
         Task MoreAreCreated()
         {
             var before = created.Count;
-            return Eventually.Holds("more are created", () => Task.FromResult(created.Count > before + 50), Generous, Stop);
+            return Eventually.Holds("more are created", () => Task.FromResult(created.Count > before + 50), Generous, Cancellation);
         }
 
         // Creates objects sequentially, retrying each until it exists.
@@ -57,7 +57,7 @@ public sealed class FailoverTests : IntegrationTest
                 var start = Stopwatch.GetTimestamp();
                 while (!await TryCreate(name))
                 {
-                    Stop.ThrowIfCancellationRequested();
+                    Cancellation.ThrowIfCancellationRequested();
                 }
 
                 created.Enqueue(name);
@@ -67,7 +67,7 @@ public sealed class FailoverTests : IntegrationTest
 
         async Task<bool> TryCreate(string name)
         {
-            using var answer = await kubernetes.Http.PostAsJsonAsync(Path, new { apiVersion = "v1", kind = "ConfigMap", metadata = new { name } }, Stop);
+            using var answer = await kubernetes.Http.PostAsJsonAsync(Path, new { apiVersion = "v1", kind = "ConfigMap", metadata = new { name } }, Cancellation);
             return answer.IsSuccessStatusCode || answer.StatusCode == HttpStatusCode.Conflict;
         }
     }

@@ -17,14 +17,14 @@ public sealed class RollingRestartTests : IntegrationTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task No_create_or_update_fails()
     {
-        await using var group = await MemberGroup.Start(Product.Granary, ClusterEngine.Raft, 3, Stop);
+        await using var group = await MemberGroup.Start(Product.Granary, ClusterEngine.Raft, 3, Cancellation);
         var endpoints = string.Join(',', group.Servers.Select(static server => server.Address));
-        await using var kubernetes = await ControlPlane.Start([$"--etcd-servers={endpoints}"], Stop);
+        await using var kubernetes = await ControlPlane.Start([$"--etcd-servers={endpoints}"], Cancellation);
         var restarts = RestartEach(group);
         await Task.WhenAll([restarts, .. Enumerable.Range(0, Writers).Select(writer => WriteUntil(restarts, kubernetes.Http, writer))]);
 
         Assert.True(_errors.IsEmpty, $"{string.Join('\n', _errors)}\n{group.Logs}");
-        var updated = (await kubernetes.Get($"{Path}?labelSelector=updated", Stop))["items"]!.AsArray();
+        var updated = (await kubernetes.Get($"{Path}?labelSelector=updated", Cancellation))["items"]!.AsArray();
         Assert.Equal(_written.Order(), updated.Select(static item => (string)item!["metadata"]!["name"]!).Order());
     }
 
@@ -32,13 +32,13 @@ public sealed class RollingRestartTests : IntegrationTest
     private async Task RestartEach(MemberGroup group)
     {
         await AwaitMoreWrites();
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
         var followers = group.Servers.Except([leader]).ToList();
         foreach (var server in (Server[])[followers[0], leader, followers[1]])
         {
-            Assert.Equal(0, await server.Stop(Stop));
+            Assert.Equal(0, await server.Stop(Cancellation));
             await AwaitMoreWrites();
-            await server.StartAgain(Stop);
+            await server.StartAgain(Cancellation);
             await AwaitMoreWrites();
         }
     }
@@ -46,7 +46,7 @@ public sealed class RollingRestartTests : IntegrationTest
     private Task AwaitMoreWrites()
     {
         var target = _written.Count + 50;
-        return Eventually.Holds("more objects are written", () => Task.FromResult(_written.Count >= target), Generous, Stop);
+        return Eventually.Holds("more objects are written", () => Task.FromResult(_written.Count >= target), Generous, Cancellation);
     }
 
     // Nothing is retried. An update names the version that it replaces, so a write that took effect twice is a conflict.
@@ -56,10 +56,10 @@ public sealed class RollingRestartTests : IntegrationTest
         {
             var name = $"{writer}-{number}";
             var map = new { apiVersion = "v1", kind = "ConfigMap", metadata = new { name } };
-            if (await ObjectOf(http.PostAsJsonAsync(Path, map, Stop)) is { } created)
+            if (await ObjectOf(http.PostAsJsonAsync(Path, map, Cancellation)) is { } created)
             {
                 created["metadata"]!["labels"] = new JsonObject { ["updated"] = "yes" };
-                await ObjectOf(http.PutAsJsonAsync($"{Path}/{name}", created, Stop));
+                await ObjectOf(http.PutAsJsonAsync($"{Path}/{name}", created, Cancellation));
                 _written.Enqueue(name);
             }
         }
@@ -68,7 +68,7 @@ public sealed class RollingRestartTests : IntegrationTest
     private async Task<JsonNode?> ObjectOf(Task<HttpResponseMessage> request)
     {
         using var response = await request;
-        var body = await response.Content.ReadAsStringAsync(Stop);
+        var body = await response.Content.ReadAsStringAsync(Cancellation);
         if (!response.IsSuccessStatusCode)
         {
             _errors.Enqueue($"{DateTime.UtcNow:O} {response.RequestMessage!.Method} {body.Trim()}");

@@ -7,12 +7,12 @@ public sealed class ServiceAccountTests : IntegrationTest
     public async Task Tokens_are_accepted_across_key_rotations()
     {
         // As on many managed clusters, nothing listens at the advertised jwks_uri.
-        await using var store = await Server.Start(Product.Granary, Stop, "--engine=memory");
+        await using var store = await Server.Start(Product.Granary, Cancellation, "--engine=memory");
         await using var kubernetes = await ControlPlane.Start(
-            [$"--etcd-servers={store.Address}", $"--service-account-jwks-uri=https://127.0.0.1:{LoopbackPorts.Take()}/keys"], Stop);
-        await kubernetes.Kubectl(Stop, "create", "namespace", "shop");
-        await kubernetes.Kubectl(Stop, "create", "serviceaccount", "web", "--namespace=shop");
-        await kubernetes.Kubectl(Stop, "create", "serviceaccount", "granary", "--namespace=kube-system");
+            [$"--etcd-servers={store.Address}", $"--service-account-jwks-uri=https://127.0.0.1:{LoopbackPorts.Take()}/keys"], Cancellation);
+        await kubernetes.Kubectl(Cancellation, "create", "namespace", "shop");
+        await kubernetes.Kubectl(Cancellation, "create", "serviceaccount", "web", "--namespace=shop");
+        await kubernetes.Kubectl(Cancellation, "create", "serviceaccount", "granary", "--namespace=kube-system");
 
         var ownToken = Path.Combine(store.Home, "token");
         await RenewOwnToken();
@@ -21,8 +21,8 @@ public sealed class ServiceAccountTests : IntegrationTest
         await AssertLogs(flag, "its certificate is not trusted");
         await AssertLogs($"{flag},{access}", "/keys: Connection refused");
         await using var server = await Server.Start(
-            Product.Granary, Stop, "--engine=memory", $"{flag},{access},jwks-url={kubernetes.Address}/openid/v1/jwks");
-        await AuthSetup.Enable(server, Stop, "oidc-group:k8s:shop");
+            Product.Granary, Cancellation, "--engine=memory", $"{flag},{access},jwks-url={kubernetes.Address}/openid/v1/jwks");
+        await AuthSetup.Enable(server, Cancellation, "oidc-group:k8s:shop");
 
         var first = await Token("shop", "web", "--audience=granary");
         Assert.Matches("user: +oidc:k8s:system:serviceaccount:shop:web\nroles: +app", await WhoAmI(first));
@@ -38,27 +38,27 @@ public sealed class ServiceAccountTests : IntegrationTest
 
         async Task<string> Rotate()
         {
-            await kubernetes.RotateServiceAccountKey(Stop);
+            await kubernetes.RotateServiceAccountKey(Cancellation);
             await RenewOwnToken();
             var token = await Token("shop", "web", "--audience=granary");
             Assert.Matches("^OK", await Put(token));
             return token;
         }
 
-        async Task RenewOwnToken() => await File.WriteAllTextAsync(ownToken, await Token("kube-system", "granary"), Stop);
+        async Task RenewOwnToken() => await File.WriteAllTextAsync(ownToken, await Token("kube-system", "granary"), Cancellation);
 
         Task<string> Token(string space, string account, params string[] flags) =>
-            kubernetes.Kubectl(Stop, ["create", "token", account, $"--namespace={space}", .. flags]);
+            kubernetes.Kubectl(Cancellation, ["create", "token", account, $"--namespace={space}", .. flags]);
 
-        async Task<string> Put(string token) => (await Tool.Etcdctl(server, Stop, $"--user=oidc-token:{token}", "put", "app/a", "1")).All;
+        async Task<string> Put(string token) => (await Tool.Etcdctl(server, Cancellation, $"--user=oidc-token:{token}", "put", "app/a", "1")).All;
 
         async Task<string> WhoAmI(string token) =>
-            (await Tool.End(Tool.StartGranary("whoami", $"--endpoints={server.Endpoint}", "--token-file=/dev/stdin"), Stop, token)).All;
+            (await Tool.End(Tool.StartGranary("whoami", $"--endpoints={server.Endpoint}", "--token-file=/dev/stdin"), Cancellation, token)).All;
     }
 
     private static async Task AssertLogs(string flag, string reason)
     {
-        await using var server = await Server.Start(Product.Granary, Stop, "--engine=memory", flag);
-        await Eventually.Holds(reason, () => Task.FromResult(server.Log.Contains(reason, StringComparison.Ordinal)), Generous, Stop);
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=memory", flag);
+        await Eventually.Holds(reason, () => Task.FromResult(server.Log.Contains(reason, StringComparison.Ordinal)), Generous, Cancellation);
     }
 }

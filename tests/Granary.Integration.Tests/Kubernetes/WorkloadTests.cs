@@ -21,15 +21,15 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
             """);
         await Kubectl("create", "namespace", "shop");
         await Kubectl("create", "deployment", "web", "--namespace=shop", "--image=web", "--replicas=30");
-        await Eventually.Holds("all pods have a node", async () => await Count("pods", "--field-selector=spec.nodeName=node") == 30, Generous, Stop);
+        await Eventually.Holds("all pods have a node", async () => await Count("pods", "--field-selector=spec.nodeName=node") == 30, Generous, Cancellation);
 
         await Kubectl("delete", "deployment", "web", "--namespace=shop");
-        await Eventually.Holds("what the deployment made is gone", async () => await Count("replicasets") == 0, Generous, Stop);
+        await Eventually.Holds("what the deployment made is gone", async () => await Count("replicasets") == 0, Generous, Cancellation);
 
         // On a real node, a kubelet would report that the pods have terminated.
         await Kubectl("delete", "pods", "--namespace=shop", "--all", "--force", "--grace-period=0");
         await Kubectl("delete", "namespace", "shop");
-        var left = await store.Etcdctl(Stop, "get", "/registry/", "--prefix", "--keys-only");
+        var left = await store.Etcdctl(Cancellation, "get", "/registry/", "--prefix", "--keys-only");
         Assert.Equal((0, "", false), (left.ExitCode, left.Error, left.Output.Contains("/shop", StringComparison.Ordinal)));
     }
 
@@ -44,19 +44,19 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
                "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}
             """);
         await Kubectl("wait", "--for=condition=Established", "crd/jobs.granary.example", "--timeout=120s");
-        await using var watch = await ObjectWatch.Start(Kubernetes, JobsPath, Stop);
+        await using var watch = await ObjectWatch.Start(Kubernetes, JobsPath, Cancellation);
 
         var names = Enumerable.Range(0, Jobs).Select(static job => $"job-{job:D3}").ToList();
         await Create(string.Join('\n', names.Select(name => $$$"""{"apiVersion": "granary.example/v1", "kind": "Job", "metadata": {"name": "{{{name}}}"}}""")));
-        await Eventually.Holds("the watch has told of all", () => Task.FromResult(watch.Events.Count >= Jobs), Generous, Stop);
+        await Eventually.Holds("the watch has told of all", () => Task.FromResult(watch.Events.Count >= Jobs), Generous, Cancellation);
         Assert.Equal(names.Select(static name => ("ADDED", name)), watch.Events);
 
-        Assert.Equal(names, await Kubernetes.Names(JobsPath, pageSize: 15, Stop));
+        Assert.Equal(names, await Kubernetes.Names(JobsPath, pageSize: 15, Cancellation));
         await Eventually.Holds(
             "Kubernetes has had the store compacted",
-            async () => (await store.Etcdctl(Stop, "get", "/registry/", "--rev=1")).Error.Contains("required revision has been compacted", StringComparison.Ordinal),
+            async () => (await store.Etcdctl(Cancellation, "get", "/registry/", "--rev=1")).Error.Contains("required revision has been compacted", StringComparison.Ordinal),
             Generous,
-            Stop);
+            Cancellation);
     }
 
     [Fact]
@@ -66,13 +66,13 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
         {
             await Create($$$$"""{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "{{{{name}}}}", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}""");
             await Kubectl("apply", $"--namespace={name}", "--warnings-as-errors", "--filename", Path.Combine(Repository.Root, "silo-config", "kubernetes", $"{name}.yaml"));
-            await Eventually.Holds("its pods are admitted", async () => await Kubernetes.Count(Stop, "pods", $"--namespace={name}") == 3, Generous, Stop);
+            await Eventually.Holds("its pods are admitted", async () => await Kubernetes.Count(Cancellation, "pods", $"--namespace={name}") == 3, Generous, Cancellation);
         }
     }
 
-    private Task<int> Count(string kind, params string[] arguments) => Kubernetes.Count(Stop, [kind, "--namespace=shop", .. arguments]);
+    private Task<int> Count(string kind, params string[] arguments) => Kubernetes.Count(Cancellation, [kind, "--namespace=shop", .. arguments]);
 
-    private Task Create(string objects) => Kubernetes.Create(objects, Stop);
+    private Task Create(string objects) => Kubernetes.Create(objects, Cancellation);
 
-    private Task<string> Kubectl(params string[] arguments) => Kubernetes.Kubectl(Stop, arguments);
+    private Task<string> Kubectl(params string[] arguments) => Kubernetes.Kubectl(Cancellation, arguments);
 }

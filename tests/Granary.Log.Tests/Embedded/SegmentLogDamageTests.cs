@@ -134,7 +134,7 @@ public sealed class SegmentLogDamageTests : IDisposable
     }
 
     [Fact]
-    public void A_log_that_begins_after_the_state_is_refused()
+    public void A_log_that_starts_after_the_state_is_refused()
     {
         using (var log = OpenedLog.Open(_directory))
         {

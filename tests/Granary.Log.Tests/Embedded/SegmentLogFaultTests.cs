@@ -12,7 +12,7 @@ public sealed class SegmentLogFaultTests : IDisposable
     [InlineData(nameof(FileCall.Write))]
     [InlineData(nameof(FileCall.Flush))]
     [InlineData(nameof(FileCall.Rename))]
-    public void A_full_disk_refuses_new_records_only_and_the_log_goes_on_by_itself(string call)
+    public void A_full_disk_rejects_only_new_records_and_the_log_resumes_by_itself(string call)
     {
         using (var log = OpenedLog.Open(_directory, files: FailingIn(call, ".unfinished")))
         {
@@ -38,7 +38,7 @@ public sealed class SegmentLogFaultTests : IDisposable
     }
 
     [Fact]
-    public void Recycling_makes_room_on_a_full_disk()
+    public void Recycling_frees_space_on_a_full_disk()
     {
         using var log = OpenedLog.Open(_directory, files: FailingIn(nameof(FileCall.Create), ".unfinished"));
         WaitFor(() => log.Log.ReadySpares == 1);
@@ -53,7 +53,7 @@ public sealed class SegmentLogFaultTests : IDisposable
     }
 
     [Fact]
-    public void No_room_for_the_first_segment_is_told_at_the_start()
+    public void A_lack_of_disk_space_for_the_first_segment_is_reported_at_the_start()
     {
         _failing = true;
 

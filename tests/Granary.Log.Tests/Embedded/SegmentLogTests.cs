@@ -152,7 +152,7 @@ public sealed class SegmentLogTests : IDisposable
     }
 
     [Fact]
-    public void A_record_that_does_not_fit_behind_the_mark_of_an_empty_segment_replaces_it()
+    public void A_record_that_does_not_fit_after_the_mark_of_an_empty_segment_replaces_it()
     {
         var largest = OpenedLog.Options(_directory) with { MaxRecordBytes = 8192 - 4096 - 24 - 24 - 4 };
         OpenedLog.Open(largest).Log.Close();

@@ -318,7 +318,7 @@ public sealed class CommitLogTests : IDisposable
     }
 
     [Fact]
-    public void A_store_that_is_full_when_a_term_begins_ends_the_term()
+    public void A_store_that_is_full_at_the_start_of_a_term_ends_the_term()
     {
         _store.IsFull = true;
         Assert.Throws<StoreFullException>(() => Open(new FaultyFiles((_, _) => false)));

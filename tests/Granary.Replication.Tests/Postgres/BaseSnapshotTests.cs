@@ -21,44 +21,44 @@ public sealed class BaseSnapshotTests : IDisposable
     private readonly List<IStore> _stores = [];
     private readonly List<Replica> _replicas = [];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_replica_resumes_from_the_oldest_retained_snapshot_and_an_older_one_is_rebuilt()
     {
-        await using var postgres = await PostgresServer.Start(Stop);
+        await using var postgres = await PostgresServer.Start(Cancellation);
         await using var server = Server.NotStarted(
             Product.Granary, "--engine=postgres", $"--postgres={postgres.ConnectionString()}", "--postgres-snapshot-bytes=500000");
-        await server.StartAgain(Stop);
-        using var database = PostgresStart.Open(new PostgresOptions { ConnectionString = postgres.ConnectionString() }, NullLogger.Instance, Stop);
+        await server.StartAgain(Cancellation);
+        using var database = PostgresStart.Open(new PostgresOptions { ConnectionString = postgres.ConnectionString() }, NullLogger.Instance, Cancellation);
         await PutUntil(async () => await Scalar("SELECT coalesce(max(index), 0) FROM granary.snapshot") > 0);
         var before = SeededFromNewest();
 
         // The log is reclaimed by whole segments, and under heavy writes one segment spans several snapshots.
         await PutUntil(async () => await Scalar("SELECT min(index) FROM granary.log") > StateOf(before).AppliedIndex + 1);
-        await server.Stop(Stop);
+        await server.Stop(Cancellation);
 
         var leftAt = await Scalar("SELECT min(index) FROM granary.snapshot");
         var newer = $"FROM granary.snapshot WHERE index > {leftAt}";
-        await postgres.Execute($"CREATE TABLE hidden AS SELECT * {newer}; DELETE {newer}", Stop);
+        await postgres.Execute($"CREATE TABLE hidden AS SELECT * {newer}; DELETE {newer}", Cancellation);
         var at = SeededFromNewest();
-        await postgres.Execute("INSERT INTO granary.snapshot SELECT * FROM hidden", Stop);
+        await postgres.Execute("INSERT INTO granary.snapshot SELECT * FROM hidden", Cancellation);
         Assert.True(await Scalar("SELECT max(index) FROM granary.snapshot") > leftAt);
 
         var last = await Scalar("SELECT max(index) FROM granary.log");
-        PostgresStart.Seed(database, at, fromScratch: false, NullLogger.Instance, Stop);
+        PostgresStart.Seed(database, at, fromScratch: false, NullLogger.Instance, Cancellation);
         Assert.Equal(leftAt, StateOf(at).AppliedIndex);
         Assert.Equal(last, CaughtUp(at));
 
         Assert.Throws<ReplicaTooOldException>(() => CaughtUp(before));
-        PostgresStart.Seed(database, before, fromScratch: true, NullLogger.Instance, Stop);
+        PostgresStart.Seed(database, before, fromScratch: true, NullLogger.Instance, Cancellation);
         Assert.Equal(last, CaughtUp(before));
 
         IStore SeededFromNewest()
         {
             var store = new RocksStore(new RocksStoreOptions { Directory = Path.Combine(_directory, $"{_stores.Count}"), MemoryBytes = 12 << 20 });
             _stores.Add(store);
-            PostgresStart.Seed(database, store, fromScratch: false, NullLogger.Instance, Stop);
+            PostgresStart.Seed(database, store, fromScratch: false, NullLogger.Instance, Cancellation);
             return store;
         }
 
@@ -69,19 +69,19 @@ public sealed class BaseSnapshotTests : IDisposable
             {
                 await kv.PutAsync(
                     new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8($"k{i % 7}"), Value = Google.Protobuf.ByteString.CopyFromUtf8($"{i}{Value}") },
-                    cancellationToken: Stop);
+                    cancellationToken: Cancellation);
             }
         }
 
-        async Task<long> Scalar(string sql) => (long)(await postgres.Execute(sql, Stop))!;
+        async Task<long> Scalar(string sql) => (long)(await postgres.Execute(sql, Cancellation))!;
 
         long CaughtUp(IStore store)
         {
             var replica = new Replica(store);
             _replicas.Add(replica);
-            var follower = new Follower(replica, NullLogger.Instance, Stop);
+            var follower = new Follower(replica, NullLogger.Instance, Cancellation);
             follower.Begin();
-            PostgresStart.CatchUp(database, follower, NullLogger.Instance, Stop);
+            PostgresStart.CatchUp(database, follower, NullLogger.Instance, Cancellation);
             return follower.AppliedIndex;
         }
     }

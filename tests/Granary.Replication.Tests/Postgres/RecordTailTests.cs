@@ -9,7 +9,7 @@ public sealed class RecordTailTests
 {
     private const int RecordBytes = 1 << 20;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Only_retained_records_are_read_from_any_index()
@@ -19,15 +19,15 @@ public sealed class RecordTailTests
         {
             tail.Add(index, [Record(index)]);
             var oldest = Math.Max(11, index - 31);
-            Assert.Null(await tail.Read(oldest - 2, TimeSpan.Zero, Stop));
+            Assert.Null(await tail.Read(oldest - 2, TimeSpan.Zero, Cancellation));
             for (var after = oldest - 1; after < index; after += 5)
             {
-                var read = await tail.Read(after, TimeSpan.Zero, Stop);
+                var read = await tail.Read(after, TimeSpan.Zero, Cancellation);
                 Assert.Equal(Enumerable.Range(0, (int)Math.Min(4, index - after)).Select(i => (byte)(after + 1 + i)), read!.Select(static record => record[0]));
             }
 
-            Assert.Empty((await tail.Read(index, TimeSpan.Zero, Stop))!);
-            Assert.Null(await tail.Read(index + 1, TimeSpan.Zero, Stop));
+            Assert.Empty((await tail.Read(index, TimeSpan.Zero, Cancellation))!);
+            Assert.Null(await tail.Read(index + 1, TimeSpan.Zero, Cancellation));
         }
     }
 

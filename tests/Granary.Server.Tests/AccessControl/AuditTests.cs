@@ -18,7 +18,7 @@ public sealed class AuditTests : IDisposable
 
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-audit-").FullName;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private string File => Path.Combine(_directory, "audit.log");
 
@@ -27,19 +27,19 @@ public sealed class AuditTests : IDisposable
     [Fact]
     public async Task Writes_logins_and_denied_calls_are_recorded_without_values()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--audit-log", File, "--bcrypt-cost=4");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--audit-log", File, "--bcrypt-cost=4");
         var auth = new Auth.AuthClient(server.Channel);
         var kv = new KV.KVClient(server.Channel);
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = Password }, cancellationToken: Stop);
-        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Stop);
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = Password }, cancellationToken: Stop);
-        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
-        await Assert.ThrowsAsync<RpcException>(async () => await auth.AuthenticateAsync(new AuthenticateRequest { Name = "ann", Password = Value }, cancellationToken: Stop));
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = Password }, cancellationToken: Cancellation);
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Cancellation);
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = Password }, cancellationToken: Cancellation);
+        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
+        await Assert.ThrowsAsync<RpcException>(async () => await auth.AuthenticateAsync(new AuthenticateRequest { Name = "ann", Password = Value }, cancellationToken: Cancellation));
         var root = await LogIn("root");
         var ann = await LogIn("ann");
 
-        await kv.PutAsync(Put("k"), root, cancellationToken: Stop);
-        await kv.RangeAsync(new RangeRequest { Key = Bytes("k") }, root, cancellationToken: Stop);
+        await kv.PutAsync(Put("k"), root, cancellationToken: Cancellation);
+        await kv.RangeAsync(new RangeRequest { Key = Bytes("k") }, root, cancellationToken: Cancellation);
         await kv.TxnAsync(
             new TxnRequest
             {
@@ -48,14 +48,14 @@ public sealed class AuditTests : IDisposable
                 Failure = { new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes("a"), RangeEnd = Bytes("b") } } },
             },
             root,
-            cancellationToken: Stop);
-        await Assert.ThrowsAsync<RpcException>(async () => await kv.RangeAsync(new RangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") }, ann, cancellationToken: Stop));
-        await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(Put("k"), cancellationToken: Stop));
-        await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(Put("k"), new Metadata { { "token", "forged.1" } }, cancellationToken: Stop));
-        using (var watch = new Watch.WatchClient(server.Channel).Watch(ann, cancellationToken: Stop))
+            cancellationToken: Cancellation);
+        await Assert.ThrowsAsync<RpcException>(async () => await kv.RangeAsync(new RangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") }, ann, cancellationToken: Cancellation));
+        await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(Put("k"), cancellationToken: Cancellation));
+        await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(Put("k"), new Metadata { { "token", "forged.1" } }, cancellationToken: Cancellation));
+        using (var watch = new Watch.WatchClient(server.Channel).Watch(ann, cancellationToken: Cancellation))
         {
-            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } }, Stop);
-            Assert.True(await watch.ResponseStream.MoveNext(Stop));
+            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } }, Cancellation);
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
             Assert.True(watch.ResponseStream.Current.Canceled);
         }
 
@@ -63,7 +63,7 @@ public sealed class AuditTests : IDisposable
         using (var http = new HttpClient { DefaultRequestHeaders = { { "token", ann.GetValue("token") } } })
         {
             using var answer = await http.PostAsync(
-                $"{server.Address}/console/children?depth=0", new StringContent("""{"key":"aw==","range_end":"bA=="}"""), Stop);
+                $"{server.Address}/console/children?depth=0", new StringContent("""{"key":"aw==","range_end":"bA=="}"""), Cancellation);
             Assert.Equal(HttpStatusCode.Forbidden, answer.StatusCode);
         }
 
@@ -81,14 +81,14 @@ public sealed class AuditTests : IDisposable
 
         async Task<Metadata> LogIn(string user) => new()
         {
-            { "token", (await auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = Password }, cancellationToken: Stop)).Token },
+            { "token", (await auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = Password }, cancellationToken: Cancellation)).Token },
         };
     }
 
     [Fact]
     public async Task No_acknowledged_write_lacks_its_line_after_a_kill()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--audit-log", File);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--audit-log", File);
         var kv = new KV.KVClient(server.Channel);
         var acknowledged = new ConcurrentBag<string>();
         var writers = Enumerable.Range(0, 16).Select(writer => Task.Run(
@@ -98,7 +98,7 @@ public sealed class AuditTests : IDisposable
                 {
                     for (var i = 0; ; i++)
                     {
-                        await kv.PutAsync(Put($"{writer}/{i}"), cancellationToken: Stop);
+                        await kv.PutAsync(Put($"{writer}/{i}"), cancellationToken: Cancellation);
                         acknowledged.Add($"{writer}/{i}");
                     }
                 }
@@ -107,13 +107,13 @@ public sealed class AuditTests : IDisposable
                     // The server was killed.
                 }
             },
-            Stop)).ToList();
-        await Eventually.Holds("a thousand writes are acknowledged", () => Task.FromResult(acknowledged.Count > 1000), TimeSpan.FromSeconds(60), Stop);
-        await server.Kill(Stop);
+            Cancellation)).ToList();
+        await Eventually.Holds("a thousand writes are acknowledged", () => Task.FromResult(acknowledged.Count > 1000), TimeSpan.FromSeconds(60), Cancellation);
+        await server.Kill(Cancellation);
         await Task.WhenAll(writers);
 
         // The kill may have truncated the last line, whose call got no response.
-        var lines = (await System.IO.File.ReadAllTextAsync(File, Stop)).Split('\n');
+        var lines = (await System.IO.File.ReadAllTextAsync(File, Cancellation)).Split('\n');
         var noted = lines[..^1].Select(Key).ToHashSet();
         Assert.Empty(acknowledged.Except(noted));
     }
@@ -121,30 +121,30 @@ public sealed class AuditTests : IDisposable
     [Fact]
     public async Task An_entry_after_a_torn_line_starts_a_new_line()
     {
-        await System.IO.File.WriteAllTextAsync(File, "{\"time\":\"20", Stop);
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--audit-log", File);
-        await new KV.KVClient(server.Channel).PutAsync(Put("whole"), cancellationToken: Stop);
-        Assert.Equal("whole", Key((await System.IO.File.ReadAllLinesAsync(File, Stop))[1]));
+        await System.IO.File.WriteAllTextAsync(File, "{\"time\":\"20", Cancellation);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--audit-log", File);
+        await new KV.KVClient(server.Channel).PutAsync(Put("whole"), cancellationToken: Cancellation);
+        Assert.Equal("whole", Key((await System.IO.File.ReadAllLinesAsync(File, Cancellation))[1]));
     }
 
     [Fact]
     public async Task A_rotated_file_is_recreated()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--audit-log", File);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--audit-log", File);
         var kv = new KV.KVClient(server.Channel);
-        await kv.PutAsync(Put("before"), cancellationToken: Stop);
+        await kv.PutAsync(Put("before"), cancellationToken: Cancellation);
         System.IO.File.Move(File, $"{File}.1");
         await Eventually.Holds(
             "there is a file again",
             async () =>
             {
-                await kv.PutAsync(Put("after"), cancellationToken: Stop);
+                await kv.PutAsync(Put("after"), cancellationToken: Cancellation);
                 return System.IO.File.Exists(File);
             },
             TimeSpan.FromSeconds(30),
-            Stop);
-        Assert.Contains("\"before\"", await System.IO.File.ReadAllTextAsync($"{File}.1", Stop), StringComparison.Ordinal);
-        Assert.Contains("\"after\"", await System.IO.File.ReadAllTextAsync(File, Stop), StringComparison.Ordinal);
+            Cancellation);
+        Assert.Contains("\"before\"", await System.IO.File.ReadAllTextAsync($"{File}.1", Cancellation), StringComparison.Ordinal);
+        Assert.Contains("\"after\"", await System.IO.File.ReadAllTextAsync(File, Cancellation), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -152,7 +152,7 @@ public sealed class AuditTests : IDisposable
     {
         await using var server = TestSupport.Server.NotStarted(
             Product.Granary, "--audit-log", Path.Combine(_directory, "nowhere", "audit.log"));
-        var refusal = await server.StartExpectingRefusal(Stop);
+        var refusal = await server.StartExpectingRefusal(Cancellation);
         Assert.Equal(1, refusal.ExitCode);
         Assert.Contains("--audit-log", refusal.Said, StringComparison.Ordinal);
     }

@@ -8,12 +8,12 @@ public sealed class ExposureTests
 {
     private const string Listening = "0A";
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_single_server_opens_only_client_ports()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
         var own = Directory.EnumerateFiles($"/proc/{server.ProcessId}/fd").Select(Target).Where(target => target is not null).ToHashSet();
         var ports = ((string[])["tcp", "tcp6"])
             .SelectMany(table => File.ReadLines($"/proc/{server.ProcessId}/net/{table}").Skip(1))
@@ -33,9 +33,9 @@ public sealed class ExposureTests
             return;
         }
 
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
-        await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") }, cancellationToken: Stop);
-        await server.Stop(Stop);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
+        await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation);
+        await server.Stop(Cancellation);
         var files = Directory.EnumerateFileSystemEntries(server.DataDirectory, "*", SearchOption.AllDirectories).Append(server.DataDirectory).ToList();
         Assert.True(files.Count > 5, string.Join('\n', files));
         foreach (var file in files)

@@ -13,12 +13,12 @@ namespace Granary.Server.Tests.Capacity;
 /// <summary>When and to which revision a server compacts automatically, on a fake clock.</summary>
 public sealed class AutoCompactionTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task By_time_the_history_of_the_last_period_stays()
     {
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         var clock = new CountedTime();
         using var compaction = Start(server, clock, new AutoCompactionOptions { RetentionPeriod = TimeSpan.FromHours(2) });
         await clock.FirstWait(compaction.StartAsync);
@@ -27,7 +27,7 @@ public sealed class AutoCompactionTests
         for (var i = 0; i < 20; i++)
         {
             Assert.Equal(-1, server.Replica.State.CompactedRevision);
-            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
             await clock.Tick(TimeSpan.FromMinutes(6));
         }
 
@@ -41,13 +41,13 @@ public sealed class AutoCompactionTests
 
         await clock.Tick(TimeSpan.FromMinutes(6));
         await Compacted(server, 11);
-        await compaction.StopAsync(Stop);
+        await compaction.StopAsync(Cancellation);
     }
 
     [Fact]
     public async Task By_number_the_last_revisions_stay()
     {
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         var clock = new CountedTime();
         using var compaction = Start(server, clock, new AutoCompactionOptions { RetentionRevisions = 10 });
         await clock.FirstWait(compaction.StartAsync);
@@ -55,21 +55,21 @@ public sealed class AutoCompactionTests
         Assert.Equal(-1, server.Replica.State.CompactedRevision);
         for (var i = 0; i < 30; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
         }
 
         clock.Advance(TimeSpan.FromMinutes(4));
         Assert.Equal(-1, server.Replica.State.CompactedRevision);
         await clock.Tick(TimeSpan.FromMinutes(1));
         await Compacted(server, 21);
-        await compaction.StopAsync(Stop);
+        await compaction.StopAsync(Cancellation);
     }
 
     private static AutoCompaction Start(InProcessServer server, TimeProvider clock, AutoCompactionOptions options) =>
         new(server.Replica, server.Services.GetRequiredService<ILeadership>(), server.Services.GetRequiredService<IGrainFactory>(), options, clock, NullLogger<AutoCompaction>.Instance);
 
     private static Task Compacted(InProcessServer server, long revision) => Eventually.Holds(
-        $"it is compacted to {revision}", () => Task.FromResult(server.Replica.State.CompactedRevision == revision), Generous, Stop);
+        $"it is compacted to {revision}", () => Task.FromResult(server.Replica.State.CompactedRevision == revision), Generous, Cancellation);
 
     /// <summary>A fake clock that detects when the service starts its next wait.</summary>
     private sealed class CountedTime : FakeTimeProvider
@@ -84,7 +84,7 @@ public sealed class AutoCompactionTests
         }
 
         /// <summary>Starts the service, and returns when its first wait has begun. A service starts its work on another thread.</summary>
-        public Task FirstWait(Func<CancellationToken, Task> start) => NextWait(() => start(Stop));
+        public Task FirstWait(Func<CancellationToken, Task> start) => NextWait(() => start(Cancellation));
 
         /// <summary>Advances to the end of a wait, and returns when the due work is done and the next wait has begun.</summary>
         public Task Tick(TimeSpan by) => NextWait(() =>
@@ -97,7 +97,7 @@ public sealed class AutoCompactionTests
         {
             var before = Volatile.Read(ref _waits);
             await cause();
-            await Eventually.Holds("it waits again", () => Task.FromResult(Volatile.Read(ref _waits) > before), Generous, Stop);
+            await Eventually.Holds("it waits again", () => Task.FromResult(Volatile.Read(ref _waits) > before), Generous, Cancellation);
         }
     }
 }

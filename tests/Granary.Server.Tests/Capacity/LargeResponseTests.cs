@@ -26,7 +26,7 @@ public sealed class LargeResponseTests
     private static readonly Marshaller<Size> Counted = new(
         static (_, _) => throw new NotSupportedException(), static context => new Size(context.PayloadAsReadOnlySequence().Length));
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private static RangeRequest Everything => new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
 
@@ -65,11 +65,11 @@ public sealed class LargeResponseTests
         using var http = new HttpClient { Timeout = TimeSpan.FromMinutes(10) };
         using var body = new StringContent("""{"key":"AA==","range_end":"AA=="}""");
         using var request = new HttpRequestMessage(HttpMethod.Post, server.Address + "/v3/kv/range") { Content = body };
-        using var answer = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Stop);
-        await using var read = await answer.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(Stop);
+        using var answer = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
+        await using var read = await answer.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(Cancellation);
         var bytes = 0L;
         var buffer = new byte[1 << 16];
-        for (int more; (more = await read.ReadAsync(buffer, Stop)) > 0;)
+        for (int more; (more = await read.ReadAsync(buffer, Cancellation)) > 0;)
         {
             bytes += more;
         }
@@ -80,20 +80,20 @@ public sealed class LargeResponseTests
     [Fact]
     public async Task A_large_range_returns_the_same_key_values_as_single_reads()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
         await Fill(server);
         var kv = new KV.KVClient(server.Channel);
-        var all = await kv.RangeAsync(Everything, cancellationToken: Stop);
+        var all = await kv.RangeAsync(Everything, cancellationToken: Cancellation);
         Assert.Equal((Values, false), (all.Count, all.More));
         Assert.Equal(Values, all.Kvs.Count);
         foreach (var pair in all.Kvs)
         {
-            Assert.Equal((await kv.RangeAsync(new RangeRequest { Key = pair.Key }, cancellationToken: Stop)).Kvs, [pair]);
+            Assert.Equal((await kv.RangeAsync(new RangeRequest { Key = pair.Key }, cancellationToken: Cancellation)).Kvs, [pair]);
         }
 
         var limited = Everything;
         limited.Limit = Values - 1;
-        var most = await kv.RangeAsync(limited, cancellationToken: Stop);
+        var most = await kv.RangeAsync(limited, cancellationToken: Cancellation);
         Assert.Equal((Values, true), (most.Count, most.More));
         Assert.Equal(all.Kvs.SkipLast(1), most.Kvs);
     }
@@ -101,7 +101,7 @@ public sealed class LargeResponseTests
     [Fact]
     public async Task A_write_that_times_out_waiting_for_response_memory_writes_nothing()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory", "--answer-memory-bytes=1048576");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
         await Fill(server);
         var kv = new KV.KVClient(server.Channel);
         var written = new PutRequest { Key = ByteString.CopyFromUtf8("written") };
@@ -110,54 +110,54 @@ public sealed class LargeResponseTests
         using (await TakeTheBudget(server))
         {
             var soon = DateTime.UtcNow.AddMilliseconds(300);
-            var writes = new[] { kv.TxnAsync(txn, deadline: soon, cancellationToken: Stop).ResponseAsync, (Task)kv.DeleteRangeAsync(delete, deadline: soon, cancellationToken: Stop).ResponseAsync };
+            var writes = new[] { kv.TxnAsync(txn, deadline: soon, cancellationToken: Cancellation).ResponseAsync, (Task)kv.DeleteRangeAsync(delete, deadline: soon, cancellationToken: Cancellation).ResponseAsync };
             foreach (var write in writes)
             {
                 Assert.Equal(StatusCode.DeadlineExceeded, (await Assert.ThrowsAsync<RpcException>(() => write)).StatusCode);
             }
 
-            await Eventually.Holds("no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Stop);
-            Assert.Equal(0, (await kv.RangeAsync(new RangeRequest { Key = written.Key }, cancellationToken: Stop)).Count);
-            Assert.Equal(Values, (await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = ByteString.CopyFromUtf8("l"), CountOnly = true }, cancellationToken: Stop)).Count);
+            await Eventually.Holds("no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Cancellation);
+            Assert.Equal(0, (await kv.RangeAsync(new RangeRequest { Key = written.Key }, cancellationToken: Cancellation)).Count);
+            Assert.Equal(Values, (await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = ByteString.CopyFromUtf8("l"), CountOnly = true }, cancellationToken: Cancellation)).Count);
         }
 
-        var answer = await kv.TxnAsync(txn, cancellationToken: Stop);
+        var answer = await kv.TxnAsync(txn, cancellationToken: Cancellation);
         Assert.Equal(Values + 1, answer.Responses[1].ResponseRange.Count);
-        var deleted = await kv.DeleteRangeAsync(delete, cancellationToken: Stop);
+        var deleted = await kv.DeleteRangeAsync(delete, cancellationToken: Cancellation);
         Assert.Equal((Values + 1, answer.Header.Revision + 1), (deleted.PrevKvs.Count, deleted.Header.Revision));
-        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Stop);
+        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Cancellation);
     }
 
     [Fact]
     public async Task A_response_that_times_out_waiting_for_memory_reserves_none()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory", "--answer-memory-bytes=1048576");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
         await Fill(server);
         var kv = new KV.KVClient(server.Channel);
 
         using (await TakeTheBudget(server))
         {
             var late = await Assert.ThrowsAsync<RpcException>(
-                async () => await kv.RangeAsync(Everything, deadline: DateTime.UtcNow.AddMilliseconds(300), cancellationToken: Stop));
+                async () => await kv.RangeAsync(Everything, deadline: DateTime.UtcNow.AddMilliseconds(300), cancellationToken: Cancellation));
             Assert.Equal(StatusCode.DeadlineExceeded, late.StatusCode);
-            await Eventually.Holds("no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Stop);
-            Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(0) }, cancellationToken: Stop)).Count);
+            await Eventually.Holds("no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Cancellation);
+            Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(0) }, cancellationToken: Cancellation)).Count);
         }
 
         // The slow client has disconnected.
-        Assert.Equal(Values, (await kv.RangeAsync(Everything, cancellationToken: Stop)).Count);
-        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Stop);
+        Assert.Equal(Values, (await kv.RangeAsync(Everything, cancellationToken: Cancellation)).Count);
+        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Cancellation);
     }
 
     [Fact]
     public async Task A_client_that_does_not_read_is_disconnected_when_others_wait()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory", "--answer-memory-bytes=1048576");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
         await Fill(server);
         using (await TakeTheBudget(server))
         {
             var answer = await new KV.KVClient(server.Channel).RangeAsync(
-                Everything, deadline: DateTime.UtcNow + Extended, cancellationToken: Stop);
+                Everything, deadline: DateTime.UtcNow + Extended, cancellationToken: Cancellation);
             Assert.Equal(Values, answer.Count);
         }
     }
@@ -174,8 +174,8 @@ public sealed class LargeResponseTests
             Headers = { { "te", "trailers" } },
         };
         request.Content.Headers.ContentType = new("application/grpc");
-        var answer = await slow.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Stop);
-        await Eventually.Holds("the budget is taken", async () => await Metric(server, "granary_answers_memory_bytes") > 0, Extended, Stop);
+        var answer = await slow.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
+        await Eventually.Holds("the budget is taken", async () => await Metric(server, "granary_answers_memory_bytes") > 0, Extended, Cancellation);
         return new Unread(slow, answer);
     }
 
@@ -183,12 +183,12 @@ public sealed class LargeResponseTests
         where T : class => MustBeBounded(async server =>
         {
             using var channel = Channels.To(server.Address);
-            return (await channel.CreateCallInvoker().AsyncUnaryCall(method, null, new CallOptions(cancellationToken: Stop), request)).Bytes;
+            return (await channel.CreateCallInvoker().AsyncUnaryCall(method, null, new CallOptions(cancellationToken: Cancellation), request)).Bytes;
         });
 
     private static async Task MustBeBounded(Func<TestSupport.Server, Task<long>> call)
     {
-        await using var server = await ServerMemory.Start(Stop, $"--answer-memory-bytes={Budget}");
+        await using var server = await ServerMemory.Start(Cancellation, $"--answer-memory-bytes={Budget}");
         await Fill(server);
         var idle = ServerMemory.Resident(server);
         ServerMemory.ForgetPeak(server);
@@ -199,7 +199,7 @@ public sealed class LargeResponseTests
         while (!large.IsCompleted)
         {
             var begun = Stopwatch.GetTimestamp();
-            Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(0), KeysOnly = true }, cancellationToken: Stop)).Count);
+            Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(0), KeysOnly = true }, cancellationToken: Cancellation)).Count);
             small.Add(Stopwatch.GetElapsedTime(begun));
         }
 
@@ -211,7 +211,7 @@ public sealed class LargeResponseTests
         Assert.True(peak < idle + Budget + Begun, $"peak {peak >> 20} MiB, idle {idle >> 20} MiB");
         Assert.True(small.Order().ElementAt(small.Count / 2) < took / 2, $"half of the small answers took more than half of {took}");
         await Eventually.Holds(
-            "the memory is given back", () => Task.FromResult(ServerMemory.Resident(server) < idle + (128 << 20)), TimeSpan.FromSeconds(60), Stop);
+            "the memory is given back", () => Task.FromResult(ServerMemory.Resident(server) < idle + (128 << 20)), TimeSpan.FromSeconds(60), Cancellation);
     }
 
     private static async Task Fill(TestSupport.Server server)
@@ -220,12 +220,12 @@ public sealed class LargeResponseTests
         for (var i = 0; i < Values; i++)
         {
             Random.Shared.NextBytes(value);
-            await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Key(i), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
+            await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Key(i), Value = ByteString.CopyFrom(value) }, cancellationToken: Cancellation);
         }
     }
 
     private static async Task<long> Metric(TestSupport.Server server, string name) => long.Parse(
-        (await PlainHttp.Get(server.Address + "/metrics", Stop)).Split('\n').Single(line => line.StartsWith(name, StringComparison.Ordinal)).Split(' ')[^1],
+        (await PlainHttp.Get(server.Address + "/metrics", Cancellation)).Split('\n').Single(line => line.StartsWith(name, StringComparison.Ordinal)).Split(' ')[^1],
         System.Globalization.CultureInfo.InvariantCulture);
 
     private static Method<T, Size> Method<T>(string service, string name, T _)

@@ -14,29 +14,29 @@ public sealed class QuotaTests
 {
     private const int QuotaBytes = 4 << 20;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Engine.Memory)]
     [InlineData(Engine.Embedded)]
     public async Task A_full_store_raises_the_alarm_frees_space_and_resumes_when_it_is_disarmed(object engine)
     {
-        await using var server = await InProcessServer.Start(Stop, options => options with { Engine = (Engine)engine, QuotaBackendBytes = QuotaBytes });
+        await using var server = await InProcessServer.Start(Cancellation, options => options with { Engine = (Engine)engine, QuotaBackendBytes = QuotaBytes });
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
         await Fill(server);
-        var alarm = Assert.Single((await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Stop)).Alarms);
+        var alarm = Assert.Single((await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Cancellation)).Alarms);
         Assert.Equal((server.Replica.State.MemberId, AlarmType.Nospace), (alarm.MemberID, alarm.Alarm));
 
         // Freeing space does not by itself clear the alarm.
-        await server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key(""), RangeEnd = ByteString.CopyFrom(0) }, cancellationToken: Stop);
-        await server.Kv.CompactAsync(new CompactionRequest { Revision = server.Replica.State.Revision, Physical = true }, cancellationToken: Stop);
-        await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Stop);
+        await server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key(""), RangeEnd = ByteString.CopyFrom(0) }, cancellationToken: Cancellation);
+        await server.Kv.CompactAsync(new CompactionRequest { Revision = server.Replica.State.Revision, Physical = true }, cancellationToken: Cancellation);
+        await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Cancellation);
         Assert.True(server.Replica.Store.SizeBytes < QuotaBytes, $"{server.Replica.Store.SizeBytes} bytes are left");
         await MustBeFull(server);
 
         await maintenance.AlarmAsync(
-            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = AlarmType.Nospace }, cancellationToken: Stop);
-        await server.Kv.PutAsync(new PutRequest { Key = Key("again") }, cancellationToken: Stop);
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = AlarmType.Nospace }, cancellationToken: Cancellation);
+        await server.Kv.PutAsync(new PutRequest { Key = Key("again") }, cancellationToken: Cancellation);
     }
 
     [Fact]
@@ -44,12 +44,12 @@ public sealed class QuotaTests
     {
         var directory = Directory.CreateTempSubdirectory("granary-quota-").FullName;
         ServerOptions Embedded(ServerOptions options) => options with { Engine = Engine.Embedded, DataDirectory = directory, QuotaBackendBytes = QuotaBytes };
-        await using (var server = await InProcessServer.Start(Stop, Embedded))
+        await using (var server = await InProcessServer.Start(Cancellation, Embedded))
         {
             await Fill(server);
         }
 
-        await using (var server = await InProcessServer.Start(Stop, options => Embedded(options) with { QuotaBackendBytes = 1 << 30 }))
+        await using (var server = await InProcessServer.Start(Cancellation, options => Embedded(options) with { QuotaBackendBytes = 1 << 30 }))
         {
             await MustBeFull(server);
         }
@@ -64,15 +64,15 @@ public sealed class QuotaTests
         const int KeysPerRound = 20;
         const long LiveBytes = Keys * 500_000L;
         await using var server = await InProcessServer.Start(
-            Stop, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = 64 << 20 });
+            Cancellation, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = 64 << 20 });
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
         for (var i = 0; i < Keys + (6 * KeysPerRound); i++)
         {
-            var revision = (await server.Kv.PutAsync(Large(i * 7 % Keys), cancellationToken: Stop)).Header.Revision;
+            var revision = (await server.Kv.PutAsync(Large(i * 7 % Keys), cancellationToken: Cancellation)).Header.Revision;
             if (i >= Keys && i % KeysPerRound == KeysPerRound - 1)
             {
-                await server.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Stop);
-                var status = await maintenance.StatusAsync(new StatusRequest(), cancellationToken: Stop);
+                await server.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Cancellation);
+                var status = await maintenance.StatusAsync(new StatusRequest(), cancellationToken: Cancellation);
                 Assert.InRange(status.DbSizeInUse, LiveBytes, 1.001 * LiveBytes);
                 Assert.InRange(status.DbSize, LiveBytes, LiveBytes + (30 << 20));
             }
@@ -83,11 +83,11 @@ public sealed class QuotaTests
     public async Task A_compaction_alone_makes_space_for_writes()
     {
         await using var server = await InProcessServer.Start(
-            Stop, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = QuotaBytes });
+            Cancellation, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = QuotaBytes });
         for (var i = 0; i < 30; i++)
         {
-            var revision = (await server.Kv.PutAsync(Large(i % 5), cancellationToken: Stop)).Header.Revision;
-            await server.Kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellationToken: Stop);
+            var revision = (await server.Kv.PutAsync(Large(i % 5), cancellationToken: Cancellation)).Header.Revision;
+            await server.Kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellationToken: Cancellation);
         }
 
         Assert.Empty(server.Replica.State.Alarms);
@@ -97,11 +97,11 @@ public sealed class QuotaTests
     public async Task Data_that_compresses_counts_for_the_space_that_it_takes()
     {
         await using var server = await InProcessServer.Start(
-            Stop, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = QuotaBytes });
+            Cancellation, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = QuotaBytes });
         for (var i = 0; i < 20; i++)
         {
             var put = new PutRequest { Key = Key($"k{i}"), Value = ByteString.CopyFrom(new byte[500_000]) };
-            await server.Kv.PutAsync(put, cancellationToken: Stop);
+            await server.Kv.PutAsync(put, cancellationToken: Cancellation);
             server.Replica.Flush();
         }
 
@@ -117,10 +117,10 @@ public sealed class QuotaTests
     {
         var read = ServerSettings.Read(new Dictionary<string, string> { ["quota-backend-bytes"] = flag }, configFile: null,
             new Dictionary<string, string>(), Assert.Fail);
-        await using var server = await InProcessServer.Start(Stop, options => options with { QuotaBackendBytes = read.QuotaBackendBytes });
+        await using var server = await InProcessServer.Start(Cancellation, options => options with { QuotaBackendBytes = read.QuotaBackendBytes });
         for (var i = 0; i < 10; i++)
         {
-            await server.Kv.PutAsync(Large(i), cancellationToken: Stop);
+            await server.Kv.PutAsync(Large(i), cancellationToken: Cancellation);
         }
 
         Assert.Equal(isAdmitted, server.Services.GetRequiredService<Quota>().TryAdmit(2L << 30));
@@ -133,7 +133,7 @@ public sealed class QuotaTests
             Assert.True(i < 100, "the quota is never met");
             try
             {
-                await server.Kv.PutAsync(Large(i), cancellationToken: Stop);
+                await server.Kv.PutAsync(Large(i), cancellationToken: Cancellation);
             }
             catch (RpcException exception)
             {
@@ -145,7 +145,7 @@ public sealed class QuotaTests
 
     private static async Task MustBeFull(InProcessServer server)
     {
-        var error = await Assert.ThrowsAsync<RpcException>(async () => await server.Kv.PutAsync(new PutRequest { Key = Key("one more") }, cancellationToken: Stop));
+        var error = await Assert.ThrowsAsync<RpcException>(async () => await server.Kv.PutAsync(new PutRequest { Key = Key("one more") }, cancellationToken: Cancellation));
         Assert.Equal(EtcdError.NoSpace.Text, error.Status.Detail);
     }
 

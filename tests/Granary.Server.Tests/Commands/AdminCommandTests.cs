@@ -8,10 +8,10 @@ public sealed class AdminCommandTests : IAsyncLifetime
 {
     private InProcessServer _server = null!;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public async ValueTask InitializeAsync() =>
-        _server = await InProcessServer.Start(Stop, static options => options with { BcryptCost = 4 });
+        _server = await InProcessServer.Start(Cancellation, static options => options with { BcryptCost = 4 });
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
@@ -57,10 +57,10 @@ public sealed class AdminCommandTests : IAsyncLifetime
         var letter = new char[1];
         for (var shown = ""; !shown.EndsWith("Password of root on the server: ", StringComparison.Ordinal); shown += letter[0])
         {
-            Assert.True(await terminal.StandardOutput.ReadAsync(letter, Stop) == 1, shown);
+            Assert.True(await terminal.StandardOutput.ReadAsync(letter, Cancellation) == 1, shown);
         }
 
-        var run = await Tool.End(terminal, Stop, typed);
+        var run = await Tool.End(terminal, Cancellation, typed);
         Expect(exitCode, text, run);
         Assert.DoesNotContain("roo", run.All, StringComparison.Ordinal);
     }
@@ -69,10 +69,10 @@ public sealed class AdminCommandTests : IAsyncLifetime
     public async Task The_range_before_a_zero_byte_has_no_keys()
     {
         using var client = new GranaryClient(_server.Address);
-        await client.PutAsync("\0", "1", cancellationToken: Stop);
-        await client.PutAsync("a", "1", cancellationToken: Stop);
-        await client.Administration.Keyspace.SplitRangeAsync("\0", Stop);
-        Assert.Equal([0, 2], (await client.Administration.Keyspace.ListRangesAsync(Stop)).Ranges.Select(static range => range.Keys));
+        await client.PutAsync("\0", "1", cancellationToken: Cancellation);
+        await client.PutAsync("a", "1", cancellationToken: Cancellation);
+        await client.Administration.Keyspace.SplitRangeAsync("\0", Cancellation);
+        Assert.Equal([0, 2], (await client.Administration.Keyspace.ListRangesAsync(Cancellation)).Ranges.Select(static range => range.Keys));
     }
 
     private static void Expect(int exitCode, string text, Tool run) =>
@@ -80,5 +80,5 @@ public sealed class AdminCommandTests : IAsyncLifetime
 
     // With two endpoints, for which the password must be read only once.
     private Task<Tool> Run(string line, string input = "", params (string, string)[] variables) => Tool.End(
-        Tool.StartGranary([("ETCDCTL_ENDPOINTS", $"{_server.Address},{_server.Address}"), .. variables], line.Split(' ')), Stop, input);
+        Tool.StartGranary([("ETCDCTL_ENDPOINTS", $"{_server.Address},{_server.Address}"), .. variables], line.Split(' ')), Cancellation, input);
 }

@@ -12,7 +12,7 @@ public sealed class CommandTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-command-").FullName;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private string Data => Path.Combine(_directory, "data");
 
@@ -95,7 +95,7 @@ public sealed class CommandTests : IDisposable
     public async Task An_unusable_data_directory_is_named()
     {
         var file = Path.Combine(_directory, "file");
-        await File.WriteAllTextAsync(file, "", Stop);
+        await File.WriteAllTextAsync(file, "", Cancellation);
         var (exitCode, output) = await Run(["--data-dir", Path.Combine(file, "data")]);
         Assert.Equal(1, exitCode);
         Assert.Contains(file, Assert.Single(output.Trim().Split('\n')), StringComparison.Ordinal);
@@ -117,11 +117,11 @@ public sealed class CommandTests : IDisposable
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_second_process_on_a_data_directory_is_rejected_and_the_first_keeps_serving()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
         var (exitCode, output) = await Run(["--data-dir", server.DataDirectory]);
         Assert.Equal(1, exitCode);
         Assert.Contains("in use by another process", Assert.Single(output.Trim().Split('\n')), StringComparison.Ordinal);
-        await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Stop);
+        await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
     }
 
     [Fact]
@@ -139,7 +139,7 @@ public sealed class CommandTests : IDisposable
             advertise-client-urls: http://127.0.0.1:{port}
             snapshot-count: 10000
             """,
-            Stop);
+            Cancellation);
         using var fromFile = Tool.StartGranary([("ETCD_CONFIG_FILE", file)], []);
         Assert.Equal("from-file", await MemberName(port, fromFile));
         await Terminate(fromFile);
@@ -172,7 +172,7 @@ public sealed class CommandTests : IDisposable
             {
                 try
                 {
-                    await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"{writer}/{i}") }, cancellationToken: Stop);
+                    await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"{writer}/{i}") }, cancellationToken: Cancellation);
                     Interlocked.Increment(ref acknowledged);
                 }
                 catch (Grpc.Core.RpcException)
@@ -181,7 +181,7 @@ public sealed class CommandTests : IDisposable
                 }
             }
         }).ToList();
-        await Eventually.Holds("some are acknowledged", () => Task.FromResult(Volatile.Read(ref acknowledged) > 500), TimeSpan.FromSeconds(60), Stop);
+        await Eventually.Holds("some are acknowledged", () => Task.FromResult(Volatile.Read(ref acknowledged) > 500), TimeSpan.FromSeconds(60), Cancellation);
         await Terminate(first);
         await Task.WhenAll(writers);
 
@@ -189,7 +189,7 @@ public sealed class CommandTests : IDisposable
         await MemberName(port, second);
         using var again = Channels.To($"http://127.0.0.1:{port}");
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0), CountOnly = true };
-        var count = (await new KV.KVClient(again).RangeAsync(all, cancellationToken: Stop)).Count;
+        var count = (await new KV.KVClient(again).RangeAsync(all, cancellationToken: Cancellation)).Count;
         Assert.InRange(count, acknowledged, acknowledged + 16);
         await Terminate(second);
     }
@@ -198,7 +198,7 @@ public sealed class CommandTests : IDisposable
     [Trait(Tier.Name, Tier.Full)]
     public async Task Garbage_on_the_client_port_does_not_affect_other_clients()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
         var kv = new KV.KVClient(server.Channel);
         var seed = Seeds.Next();
         var random = new Random(seed);
@@ -208,17 +208,17 @@ public sealed class CommandTests : IDisposable
             var garbage = new byte[random.Next(1, 4000)];
             random.NextBytes(garbage);
             using var client = new TcpClient();
-            await client.ConnectAsync(IPAddress.Loopback, int.Parse(server.Endpoint.Split(':')[1], System.Globalization.CultureInfo.InvariantCulture), Stop);
+            await client.ConnectAsync(IPAddress.Loopback, int.Parse(server.Endpoint.Split(':')[1], System.Globalization.CultureInfo.InvariantCulture), Cancellation);
             try
             {
-                await client.GetStream().WriteAsync(i % 2 == 0 ? garbage : [.. preface, .. garbage], Stop);
+                await client.GetStream().WriteAsync(i % 2 == 0 ? garbage : [.. preface, .. garbage], Cancellation);
             }
             catch (IOException)
             {
                 // The server has already closed the connection.
             }
 
-            await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Stop);
+            await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
         }
 
         Assert.DoesNotContain("Exception", server.Log, StringComparison.Ordinal);
@@ -226,7 +226,7 @@ public sealed class CommandTests : IDisposable
 
     private static async Task<(int ExitCode, string Output)> Run(string[] flags, params (string Name, string Value)[] environment)
     {
-        var run = await Tool.End(Tool.StartGranary(environment, flags), Stop);
+        var run = await Tool.End(Tool.StartGranary(environment, flags), Cancellation);
         return (run.ExitCode, run.All);
     }
 
@@ -242,7 +242,7 @@ public sealed class CommandTests : IDisposable
                 Assert.False(process.HasExited, "the server has ended");
                 try
                 {
-                    name = (await cluster.MemberListAsync(new MemberListRequest(), cancellationToken: Stop)).Members[0].Name;
+                    name = (await cluster.MemberListAsync(new MemberListRequest(), cancellationToken: Cancellation)).Members[0].Name;
                     return true;
                 }
                 catch (Grpc.Core.RpcException)
@@ -251,14 +251,14 @@ public sealed class CommandTests : IDisposable
                 }
             },
             TimeSpan.FromSeconds(60),
-            Stop);
+            Cancellation);
         return name;
     }
 
     private static async Task Terminate(Process process)
     {
         Signals.Send(process, Signals.Terminate);
-        await process.WaitForExitAsync(Stop);
+        await process.WaitForExitAsync(Cancellation);
         Assert.Equal(0, process.ExitCode);
     }
 }

@@ -8,7 +8,7 @@ namespace Granary.Server.Tests.Commands;
 /// <summary>The help screens, and the suggestions for a mistaken command line.</summary>
 public sealed class HelpTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public void The_overview_fits_one_screen_and_names_every_command()
@@ -72,7 +72,7 @@ public sealed class HelpTests
     [InlineData("help stauts", 2, "did you mean status?")]
     public async Task Help_and_version_are_commands(string arguments, int exitCode, string expected)
     {
-        var run = await Tool.Granary(Stop, arguments.Split(' '));
+        var run = await Tool.Granary(Cancellation, arguments.Split(' '));
         Assert.Equal(exitCode, run.ExitCode);
         Assert.Contains(expected, run.All, StringComparison.Ordinal);
     }
@@ -90,17 +90,17 @@ public sealed class HelpTests
             + "This page has the output of `--help` for each command. [Configuration](flags.md) describes the forms of values and how Granary treats each flag of etcd.\n";
         foreach (var command in commands)
         {
-            var help = (await Tool.Granary(Stop, [.. command, "--help"])).Output.Split('\n').Select(static line => line.TrimEnd());
+            var help = (await Tool.Granary(Cancellation, [.. command, "--help"])).Output.Split('\n').Select(static line => line.TrimEnd());
             expected += $"\n## {string.Join(' ', ["granary", .. command])}\n\n```text\n{string.Join('\n', help).Trim()}\n```\n";
         }
 
         var path = Path.Combine(Repository.Root, "docs", "reference", "commands.md");
         if (Environment.GetEnvironmentVariable("GRANARY_WRITE_DOCS") == "1")
         {
-            await File.WriteAllTextAsync(path, expected, Stop);
+            await File.WriteAllTextAsync(path, expected, Cancellation);
         }
 
-        Assert.Equal(expected, await File.ReadAllTextAsync(path, Stop));
+        Assert.Equal(expected, await File.ReadAllTextAsync(path, Cancellation));
     }
 
     private static string Help(params string[] command)

@@ -13,23 +13,23 @@ namespace Granary.Server.Tests.Commands;
 /// <summary>Output for operators and supervisors: granary status, shell completion, and systemd notifications.</summary>
 public sealed class StatusCommandTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task Status_reports_health_in_its_output_and_exit_code()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory");
-        var status = await Tool.Granary(Stop, "status", "--endpoint", server.Endpoint, "--json");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory");
+        var status = await Tool.Granary(Cancellation, "status", "--endpoint", server.Endpoint, "--json");
         Assert.True(status.ExitCode == 0, status.All);
         using var json = JsonDocument.Parse(status.Output);
         Assert.True(json.RootElement.GetProperty("healthy").GetBoolean());
         Assert.Equal(1, json.RootElement.GetProperty("revision").GetInt64());
-        Assert.Contains(" healthy ", (await Tool.Granary(Stop, "status", "--endpoint", server.Endpoint)).Output, StringComparison.Ordinal);
+        Assert.Contains(" healthy ", (await Tool.Granary(Cancellation, "status", "--endpoint", server.Endpoint)).Output, StringComparison.Ordinal);
 
         await new Maintenance.MaintenanceClient(server.Channel).AlarmAsync(
-            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 1, Alarm = AlarmType.Nospace }, cancellationToken: Stop);
-        status = await Tool.Granary(Stop, "status", "--endpoint", server.Endpoint);
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 1, Alarm = AlarmType.Nospace }, cancellationToken: Cancellation);
+        status = await Tool.Granary(Cancellation, "status", "--endpoint", server.Endpoint);
         Assert.Equal(1, status.ExitCode);
         Assert.Contains("NOSPACE", status.Output, StringComparison.Ordinal);
     }
@@ -37,7 +37,7 @@ public sealed class StatusCommandTests
     [Fact]
     public async Task Status_of_a_server_that_is_not_there_is_one_line_and_exit_code_1()
     {
-        var status = await Tool.Granary(Stop, "status", "--endpoint", "127.0.0.1:1");
+        var status = await Tool.Granary(Cancellation, "status", "--endpoint", "127.0.0.1:1");
         Assert.Equal((1, ""), (status.ExitCode, status.Output));
         Assert.Contains("does not respond", Assert.Single(status.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries)), StringComparison.Ordinal);
     }
@@ -45,10 +45,10 @@ public sealed class StatusCommandTests
     [Fact]
     public async Task Status_reports_every_endpoint_of_etcdctl_with_its_version_although_one_is_down()
     {
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         var down = $"127.0.0.1:{LoopbackPorts.Take()}";
         (string, string)[] environment = [("ETCDCTL_ENDPOINTS", $"{down}, {server.Address}")];
-        var status = await Tool.End(Tool.StartGranary(environment, ["status", "--json"]), Stop);
+        var status = await Tool.End(Tool.StartGranary(environment, ["status", "--json"]), Cancellation);
         Assert.Equal(1, status.ExitCode);
         Assert.Contains($"{down} does not respond", status.Error, StringComparison.Ordinal);
         var lines = status.Output.Trim().Split('\n').Select(static line => JsonElement.Parse(line)).ToList();
@@ -56,7 +56,7 @@ public sealed class StatusCommandTests
         Assert.Equal(ProductVersion.Granary, lines[1].GetProperty("granaryVersion").GetString());
 
         // The flag wins, and then etcdctl's user is not sent: this server would reject a login.
-        status = await Tool.End(Tool.StartGranary([.. environment, ("ETCDCTL_USER", "ann:secret")], ["status", "--endpoints", server.Address]), Stop);
+        status = await Tool.End(Tool.StartGranary([.. environment, ("ETCDCTL_USER", "ann:secret")], ["status", "--endpoints", server.Address]), Cancellation);
         Assert.True(status.ExitCode == 0, status.All);
         Assert.Matches($"Granary version.* {ProductVersion.Granary}", status.Output);
     }
@@ -70,15 +70,15 @@ public sealed class StatusCommandTests
             var log = "";
             while (!log.Contains("ready to serve", StringComparison.Ordinal))
             {
-                log += (await process.StandardError.ReadLineAsync(Stop).AsTask().WaitAsync(Generous, Stop) ?? throw new InvalidOperationException(log)) + "\n";
+                log += (await process.StandardError.ReadLineAsync(Cancellation).AsTask().WaitAsync(Generous, Cancellation) ?? throw new InvalidOperationException(log)) + "\n";
             }
 
             var address = log.Split("serving client requests on ")[1].Split('\n')[0];
             Assert.Contains($"serving the console on {address}/console/\n", log, StringComparison.Ordinal);
             using var http = new HttpClient();
-            Assert.Equal(HttpStatusCode.NotFound, (await http.GetAsync(address, Stop)).StatusCode);
+            Assert.Equal(HttpStatusCode.NotFound, (await http.GetAsync(address, Cancellation)).StatusCode);
             http.DefaultRequestHeaders.Accept.ParseAdd("text/html,*/*;q=0.8");
-            using var page = await http.GetAsync(address, Stop);
+            using var page = await http.GetAsync(address, Cancellation);
             Assert.Equal((HttpStatusCode.OK, $"{address}/console/"), (page.StatusCode, page.RequestMessage!.RequestUri!.AbsoluteUri));
         }
         finally
@@ -93,8 +93,8 @@ public sealed class StatusCommandTests
     [InlineData("fish")]
     public async Task Completion_scripts_are_printed(string shell)
     {
-        Assert.Contains("[suggest:", (await Tool.Granary(Stop, "completion", shell)).Output, StringComparison.Ordinal);
-        Assert.Contains("snapshot", (await Tool.Granary(Stop, "[suggest:9]", "granary s")).Output.Split('\n'));
+        Assert.Contains("[suggest:", (await Tool.Granary(Cancellation, "completion", shell)).Output, StringComparison.Ordinal);
+        Assert.Contains("snapshot", (await Tool.Granary(Cancellation, "[suggest:9]", "granary s")).Output.Split('\n'));
     }
 
     [Fact]
@@ -121,14 +121,14 @@ public sealed class StatusCommandTests
         {
             Assert.Contains("READY=1", await Told(), StringComparison.Ordinal);
             using var http = new HttpClient();
-            Assert.Equal(HttpStatusCode.OK, (await http.GetAsync(address + "/health", Stop)).StatusCode);
-            using var service = Process.GetProcessById(int.Parse((await process.StandardOutput.ReadLineAsync(Stop))!, CultureInfo.InvariantCulture));
+            Assert.Equal(HttpStatusCode.OK, (await http.GetAsync(address + "/health", Cancellation)).StatusCode);
+            using var service = Process.GetProcessById(int.Parse((await process.StandardOutput.ReadLineAsync(Cancellation))!, CultureInfo.InvariantCulture));
             Signals.Send(service, Signals.Terminate);
             Assert.Contains("STOPPING=1", await Told(), StringComparison.Ordinal);
-            await process.WaitForExitAsync(Stop).WaitAsync(Generous, Stop);
+            await process.WaitForExitAsync(Cancellation).WaitAsync(Generous, Cancellation);
             Assert.Equal(0, process.ExitCode);
             Assert.All(
-                (await process.StandardError.ReadToEndAsync(Stop)).Split('\n', StringSplitOptions.RemoveEmptyEntries),
+                (await process.StandardError.ReadToEndAsync(Cancellation)).Split('\n', StringSplitOptions.RemoveEmptyEntries),
                 static line => JsonDocument.Parse(line).Dispose());
         }
         finally
@@ -144,7 +144,7 @@ public sealed class StatusCommandTests
         async Task<string> Told()
         {
             var message = new byte[4096];
-            return Encoding.UTF8.GetString(message, 0, await notify.ReceiveAsync(message, Stop).AsTask().WaitAsync(Generous, Stop));
+            return Encoding.UTF8.GetString(message, 0, await notify.ReceiveAsync(message, Cancellation).AsTask().WaitAsync(Generous, Cancellation));
         }
     }
 }

@@ -28,7 +28,7 @@ public sealed partial class SettingsTests : IDisposable
 
     private readonly string _file = Path.Combine(Directory.CreateTempSubdirectory("granary-settings-").FullName, "etcd.yml");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>The sources of a setting.</summary>
     public enum Source
@@ -43,7 +43,7 @@ public sealed partial class SettingsTests : IDisposable
     [Fact]
     public async Task Every_flag_that_etcd_names_in_its_help_is_known()
     {
-        var help = await Tool.End(Tool.Start(EtcdBinaries.Etcd, ["--help"]), Stop);
+        var help = await Tool.End(Tool.Start(EtcdBinaries.Etcd, ["--help"]), Cancellation);
         var named = HelpedFlag().Matches(help.All).Select(match => match.Groups[1].Value).ToList();
         Assert.True(named.Count > 100, help.All);
         Assert.Empty(named.Concat(OfOtherVersions.Split([' ', '\n', '\r'], StringSplitOptions.RemoveEmptyEntries)).Except(Known()));
@@ -79,7 +79,7 @@ public sealed partial class SettingsTests : IDisposable
     [Fact]
     public async Task The_reference_states_how_each_flag_is_handled()
     {
-        var page = (await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "reference", "flags.md"), Stop)).Split("## etcd's flags");
+        var page = (await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "reference", "flags.md"), Cancellation)).Split("## etcd's flags");
         foreach (var own in Flags.Effective.Where(static flag => flag.IsLocal))
         {
             Assert.Contains($"`--{own.Name}`", page[0], StringComparison.Ordinal);

@@ -15,28 +15,28 @@ public sealed class ConnectionLimitTests
 {
     private const int Most = 20;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Silent_connections_do_not_lock_out_clients()
     {
-        await using var server = await InProcessServer.Start(Stop, static options => options with { MaxConnections = Most });
+        await using var server = await InProcessServer.Start(Cancellation, static options => options with { MaxConnections = Most });
         await Put(server);
         var silent = await Task.WhenAll(Enumerable.Range(0, 10 * Most).Select(_ => Connect(server)));
         var bound = server.Services.GetRequiredService<ConnectionLimit>();
-        await Eventually.Holds("no more are left than there may be", () => Task.FromResult(bound.Refused >= 9 * Most && bound.Open <= Most), Generous, Stop);
+        await Eventually.Holds("no more are left than there may be", () => Task.FromResult(bound.Refused >= 9 * Most && bound.Open <= Most), Generous, Cancellation);
 
         await Put(server);
         using var another = Channels.To(server.Address);
-        await new KV.KVClient(another).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("b") }, cancellationToken: Stop);
+        await new KV.KVClient(another).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("b") }, cancellationToken: Cancellation);
         Array.ForEach(silent, static socket => socket.Dispose());
-        await Eventually.Holds("the two channels are left", () => Task.FromResult(bound.Open == 2), Generous, Stop);
+        await Eventually.Holds("the two channels are left", () => Task.FromResult(bound.Open == 2), Generous, Cancellation);
     }
 
     [Fact]
     public async Task At_the_limit_established_connections_stay_and_a_new_one_is_rejected()
     {
-        await using var server = await InProcessServer.Start(Stop, static options => options with { MaxConnections = Most });
+        await using var server = await InProcessServer.Start(Cancellation, static options => options with { MaxConnections = Most });
         var known = new List<Socket>();
         for (var i = 0; i < Most; i++)
         {
@@ -52,7 +52,7 @@ public sealed class ConnectionLimitTests
         }
 
         known[0].Dispose();
-        await Eventually.Holds("there is room for another", () => GetsIn(server), Generous, Stop);
+        await Eventually.Holds("there is room for another", () => GetsIn(server), Generous, Cancellation);
         known.ForEach(static socket => socket.Dispose());
     }
 
@@ -83,14 +83,14 @@ public sealed class ConnectionLimitTests
     }
 
     private static async Task Put(InProcessServer server) =>
-        await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Stop);
+        await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation);
 
     private static async Task<Socket> Connect(InProcessServer server)
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            await socket.ConnectAsync(IPAddress.Loopback, new Uri(server.Address).Port, Stop);
+            await socket.ConnectAsync(IPAddress.Loopback, new Uri(server.Address).Port, Cancellation);
         }
         catch (SocketException exception) when (exception.SocketErrorCode == SocketError.ConnectionReset)
         {
@@ -111,9 +111,9 @@ public sealed class ConnectionLimitTests
     {
         try
         {
-            await socket.SendAsync(Encoding.ASCII.GetBytes("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"), Stop);
+            await socket.SendAsync(Encoding.ASCII.GetBytes("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"), Cancellation);
             var answer = new byte[4096];
-            return Encoding.ASCII.GetString(answer, 0, await socket.ReceiveAsync(answer, Stop));
+            return Encoding.ASCII.GetString(answer, 0, await socket.ReceiveAsync(answer, Cancellation));
         }
         catch (SocketException)
         {

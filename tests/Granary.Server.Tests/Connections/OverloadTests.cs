@@ -19,20 +19,20 @@ public sealed class OverloadTests
     // The occasional delay of a busy machine. A lower bound would measure the machine instead of the server.
     private const double NoiseMilliseconds = 250;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Two_thousand_connections_and_a_flood_of_bad_requests_do_not_affect_other_clients()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory");
         var kv = new KV.KVClient(server.Channel);
-        await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("big"), Value = ByteString.CopyFrom(new byte[1 << 20]) }, cancellationToken: Stop);
+        await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("big"), Value = ByteString.CopyFrom(new byte[1 << 20]) }, cancellationToken: Cancellation);
         await WellBehaved(kv);
         var normal = await WellBehaved(kv);
         var before = ServerMemory.Resident(server);
 
         var idle = await Task.WhenAll(Enumerable.Range(0, Connections).Select(i => Connect(server, i)));
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var flood = Task.WhenAll(
             Paced(() => Oversized(kv), ending.Token),
             Paced(() => Malformed(server), ending.Token),
@@ -48,7 +48,7 @@ public sealed class OverloadTests
         Assert.True(under.Median < Math.Max(10 * normal.Median, NoiseMilliseconds), $"half of the calls took more than {under.Median} ms, normally {normal.Median} ms");
         Assert.Equal("SERVING", await Health(server));
         using var http = new HttpClient();
-        Assert.Equal(HttpStatusCode.OK, (await http.GetAsync(server.Address + "/health", Stop)).StatusCode);
+        Assert.Equal(HttpStatusCode.OK, (await http.GetAsync(server.Address + "/health", Cancellation)).StatusCode);
         Assert.DoesNotContain("unexpectedly", server.Log, StringComparison.Ordinal);
 
         // Ordinary requests still work, and the memory that the flood took is released.
@@ -60,7 +60,7 @@ public sealed class OverloadTests
                 return ServerMemory.Resident(server) < before + (128 << 20);
             },
             Extended,
-            Stop);
+            Cancellation);
     }
 
     /// <summary>Puts and ranges one at a time; returns how long they took, in milliseconds.</summary>
@@ -73,11 +73,11 @@ public sealed class OverloadTests
             var start = Stopwatch.GetTimestamp();
             if (i % 2 == 0)
             {
-                await kv.PutAsync(new PutRequest { Key = key, Value = key }, cancellationToken: Stop);
+                await kv.PutAsync(new PutRequest { Key = key, Value = key }, cancellationToken: Cancellation);
             }
             else
             {
-                await kv.RangeAsync(new RangeRequest { Key = key }, cancellationToken: Stop);
+                await kv.RangeAsync(new RangeRequest { Key = key }, cancellationToken: Cancellation);
             }
 
             latencies.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
@@ -113,7 +113,7 @@ public sealed class OverloadTests
     private static async Task Oversized(KV.KVClient kv)
     {
         var error = await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(
-            new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[3 << 20]) }, cancellationToken: Stop));
+            new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[3 << 20]) }, cancellationToken: Cancellation));
         Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);
     }
 
@@ -129,15 +129,15 @@ public sealed class OverloadTests
     {
         using var client = await Connect(server);
         await client.GetStream().WriteAsync(
-            Encoding.ASCII.GetBytes($"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 20\r\nConnection: close\r\n\r\n{{\"key\":[[[[[[[[[[[[[["), Stop);
-        var answer = await new StreamReader(client.GetStream()).ReadLineAsync(Stop);
+            Encoding.ASCII.GetBytes($"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 20\r\nConnection: close\r\n\r\n{{\"key\":[[[[[[[[[[[[[["), Cancellation);
+        var answer = await new StreamReader(client.GetStream()).ReadLineAsync(Cancellation);
         Assert.Equal("HTTP/1.1 400 Bad Request", answer);
     }
 
     private static async Task LeftInTheMiddle(TestSupport.Server server)
     {
         using var client = await Connect(server);
-        await client.GetStream().WriteAsync("POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n{\"key\":\"AAAA"u8.ToArray(), Stop);
+        await client.GetStream().WriteAsync("POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n{\"key\":\"AAAA"u8.ToArray(), Cancellation);
     }
 
     /// <summary>Opens a connection that sends nothing, an unfinished HTTP request, or the HTTP/2 preface.</summary>
@@ -151,18 +151,18 @@ public sealed class OverloadTests
                 1 => "GET /health HTTP/1.1\r\nHost: x\r\nX-Slow: "u8.ToArray(),
                 _ => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray(),
             },
-            Stop);
+            Cancellation);
         return client;
     }
 
     private static async Task<TcpClient> Connect(TestSupport.Server server)
     {
         var client = new TcpClient();
-        await client.ConnectAsync(IPEndPoint.Parse(server.Endpoint), Stop);
+        await client.ConnectAsync(IPEndPoint.Parse(server.Endpoint), Cancellation);
         return client;
     }
 
     private static async Task<string> Health(TestSupport.Server server) =>
-        (await new Grpc.Health.V1.Health.HealthClient(server.Channel).CheckAsync(new Grpc.Health.V1.HealthCheckRequest(), cancellationToken: Stop))
+        (await new Grpc.Health.V1.Health.HealthClient(server.Channel).CheckAsync(new Grpc.Health.V1.HealthCheckRequest(), cancellationToken: Cancellation))
             .Status.ToString().ToUpperInvariant();
 }

@@ -8,7 +8,7 @@ public sealed class EmbeddedGrowthTests : IDisposable
 {
     private readonly string _home = Directory.CreateTempSubdirectory("granary-growth-").FullName;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => Directory.Delete(_home, recursive: true);
 
@@ -18,12 +18,12 @@ public sealed class EmbeddedGrowthTests : IDisposable
         var (a, b) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"http://127.0.0.1:{LoopbackPorts.Take()}");
         await using var first = await Start("a", a, []);
         Assert.Equal(1, await CounterAt(first).Next());
-        await first.Services.GetRequiredService<IGranaryClient>().Administration.AddMemberAsync([b], cancellationToken: Stop);
+        await first.Services.GetRequiredService<IGranaryClient>().Administration.AddMemberAsync([b], cancellationToken: Cancellation);
 
         await using var second = await Start(
             "b", b, new() { ["initial-cluster"] = $"a={a},b={b}", ["initial-cluster-state"] = "existing" });
         Assert.Equal((2, 3), (await CounterAt(second).Next(), await CounterAt(first).Next()));
-        var silos = await second.Services.GetRequiredService<IGrainFactory>().GetGrain<IManagementGrain>(0).GetHosts(true, Stop);
+        var silos = await second.Services.GetRequiredService<IGrainFactory>().GetGrain<IManagementGrain>(0).GetHosts(true, Cancellation);
         Assert.Equal(2, silos.Count);
         Assert.Equal(("granary", "granary"), (first.OrleansClusterId, second.OrleansClusterId));
         Assert.False(first.Failed.IsCompleted);
@@ -44,5 +44,5 @@ public sealed class EmbeddedGrowthTests : IDisposable
             ["log-level"] = "fatal",
         },
         static silo => silo.AddGranaryClient(),
-        Stop);
+        Cancellation);
 }

@@ -14,7 +14,7 @@ namespace Granary.Server.Tests.Embedding;
 /// <summary>Grains and services in a server's process call the store, and get the same results as a gRPC client.</summary>
 public sealed class InProcessClientTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_grain_gets_a_client_whose_writes_are_visible_to_other_clients()
@@ -23,9 +23,9 @@ public sealed class InProcessClientTests
         using var outside = new GranaryClient(address);
         var counter = host.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("visits");
         Assert.Equal((1, 2, 3), (await counter.Next(), await counter.Next(), await counter.Next()));
-        Assert.Equal("3", (await outside.GetAsync("visits", Stop))!.Value.ToString());
+        Assert.Equal("3", (await outside.GetAsync("visits", Cancellation))!.Value.ToString());
 
-        var update = await FirstAsync(host.Services.GetRequiredService<IGranaryClient>().WatchAsync("visits", new WatchOptions { StartRevision = 2 }, Stop));
+        var update = await FirstAsync(host.Services.GetRequiredService<IGranaryClient>().WatchAsync("visits", new WatchOptions { StartRevision = 2 }, Cancellation));
         Assert.Equal("1", update.Events[0].KeyValue.Value.ToString());
     }
 
@@ -38,7 +38,7 @@ public sealed class InProcessClientTests
         var (calls, durations) = (puts.Started, Durations());
         for (var i = 0; i < 5; i++)
         {
-            await client.PutAsync("k", "v", cancellationToken: Stop);
+            await client.PutAsync("k", "v", cancellationToken: Cancellation);
         }
 
         Assert.Equal((5, 5), (puts.Started - calls, Durations() - durations));
@@ -52,11 +52,11 @@ public sealed class InProcessClientTests
         await using var host = await Start(out _);
         var client = host.Services.GetRequiredService<IGranaryClient>();
         byte[] key = [.. "key"u8], value = [.. "value"u8];
-        var put = await client.PutAsync(key, value, cancellationToken: Stop);
+        var put = await client.PutAsync(key, value, cancellationToken: Cancellation);
         value.AsSpan().Clear();
         key.AsSpan().Clear();
-        Assert.Equal("value", (await client.GetAsync("key", Stop))!.Value.ToString());
-        var update = await FirstAsync(client.WatchAsync("key", new WatchOptions { StartRevision = put.Revision }, Stop));
+        Assert.Equal("value", (await client.GetAsync("key", Cancellation))!.Value.ToString());
+        var update = await FirstAsync(client.WatchAsync("key", new WatchOptions { StartRevision = put.Revision }, Cancellation));
         Assert.Equal("key value", $"{update.Events[0].KeyValue.Key} {update.Events[0].KeyValue.Value}");
     }
 
@@ -70,8 +70,8 @@ public sealed class InProcessClientTests
         await using var host = await GranaryHost.StartAsync(
             flags.Select(static flag => flag[2..].Split('=', 2)).ToDictionary(static flag => flag[0], static flag => flag[1]),
             static silo => silo.Services.AddHostedService<Failing>(),
-            Stop);
-        Assert.Equal("the service Failing has failed: it was to be expected", await host.Failed.WaitAsync(TimeSpan.FromSeconds(60), Stop));
+            Cancellation);
+        Assert.Equal("the service Failing has failed: it was to be expected", await host.Failed.WaitAsync(TimeSpan.FromSeconds(60), Cancellation));
     }
 
     [Fact]
@@ -81,11 +81,11 @@ public sealed class InProcessClientTests
         var client = host.Services.GetRequiredService<IGranaryClient>();
         for (var i = 0; i < 100; i++)
         {
-            await client.PutAsync($"key{i}", new byte[50_000], cancellationToken: Stop);
+            await client.PutAsync($"key{i}", new byte[50_000], cancellationToken: Cancellation);
         }
 
         var pieces = new List<ReadOnlyMemory<byte>>();
-        await foreach (var piece in client.SnapshotAsync(Stop))
+        await foreach (var piece in client.SnapshotAsync(Cancellation))
         {
             pieces.Add(piece);
         }
@@ -99,26 +99,26 @@ public sealed class InProcessClientTests
     {
         await using var host = await Start(out _);
         var client = host.Services.GetRequiredService<IGranaryClient>();
-        await client.Administration.AddRoleAsync("root", Stop);
-        await client.Administration.AddUserAsync("root", "secret", Stop);
-        await client.Administration.GrantRoleAsync("root", "root", Stop);
-        await client.Administration.AddRoleAsync("app", Stop);
-        await client.Administration.AddUserAsync("ann", "anns", Stop);
-        await client.Administration.GrantRoleAsync("ann", "app", Stop);
-        await client.Administration.GrantPermissionAsync("app", new Permission(KeyRange.Prefix("app/"), PermissionKind.ReadWrite), Stop);
-        await client.Administration.EnableAuthenticationAsync(Stop);
-        await client.PutAsync("anything", "goes", cancellationToken: Stop);
+        await client.Administration.AddRoleAsync("root", Cancellation);
+        await client.Administration.AddUserAsync("root", "secret", Cancellation);
+        await client.Administration.GrantRoleAsync("root", "root", Cancellation);
+        await client.Administration.AddRoleAsync("app", Cancellation);
+        await client.Administration.AddUserAsync("ann", "anns", Cancellation);
+        await client.Administration.GrantRoleAsync("ann", "app", Cancellation);
+        await client.Administration.GrantPermissionAsync("app", new Permission(KeyRange.Prefix("app/"), PermissionKind.ReadWrite), Cancellation);
+        await client.Administration.EnableAuthenticationAsync(Cancellation);
+        await client.PutAsync("anything", "goes", cancellationToken: Cancellation);
 
         using var ann = As(host, "ann");
-        await ann.PutAsync("app/a", "1", cancellationToken: Stop);
-        var refused = await Assert.ThrowsAsync<GranaryException>(() => ann.PutAsync("anything", "2", cancellationToken: Stop));
+        await ann.PutAsync("app/a", "1", cancellationToken: Cancellation);
+        var refused = await Assert.ThrowsAsync<GranaryException>(() => ann.PutAsync("anything", "2", cancellationToken: Cancellation));
         Assert.Equal((StatusCode.PermissionDenied, "etcdserver: permission denied", false), (refused.StatusCode, refused.Message, refused.MayHaveHappened));
-        refused = await Assert.ThrowsAsync<GranaryException>(async () => await FirstAsync(ann.WatchAsync("anything", cancellationToken: Stop)));
+        refused = await Assert.ThrowsAsync<GranaryException>(async () => await FirstAsync(ann.WatchAsync("anything", cancellationToken: Cancellation)));
         Assert.Equal(StatusCode.PermissionDenied, refused.StatusCode);
 
         using var stranger = As(host, "nobody");
-        await Assert.ThrowsAsync<GranaryException>(() => stranger.GetAsync("app/a", Stop));
-        Assert.Equal("goes", (await client.GetAsync("anything", Stop))!.Value.ToString());
+        await Assert.ThrowsAsync<GranaryException>(() => stranger.GetAsync("app/a", Cancellation));
+        Assert.Equal("goes", (await client.GetAsync("anything", Cancellation))!.Value.ToString());
     }
 
     [Fact]
@@ -129,16 +129,16 @@ public sealed class InProcessClientTests
         {
             await using var host = await Start(out _, ("quota-backend-bytes", "1048576"), ("audit-log", audit));
             var client = host.Services.GetRequiredService<IGranaryClient>();
-            await client.PutAsync("audited", "secret", cancellationToken: Stop);
+            await client.PutAsync("audited", "secret", cancellationToken: Cancellation);
             var refused = await Assert.ThrowsAsync<GranaryException>(async () =>
             {
                 for (var i = 0; i < 1000; i++)
                 {
-                    await client.PutAsync($"key{i}", new byte[100_000], cancellationToken: Stop);
+                    await client.PutAsync($"key{i}", new byte[100_000], cancellationToken: Cancellation);
                 }
             });
             Assert.Equal("etcdserver: mvcc: database space exceeded", refused.Message);
-            var lines = await File.ReadAllLinesAsync(audit, Stop);
+            var lines = await File.ReadAllLinesAsync(audit, Cancellation);
             var line = Assert.Single(lines, line => line.Contains("audited", StringComparison.Ordinal) || line.Contains("YXVkaXRlZA", StringComparison.Ordinal));
             Assert.Contains("\"peer\":\"in-cluster\"", line, StringComparison.Ordinal);
             Assert.DoesNotContain("secret", line, StringComparison.Ordinal);
@@ -163,19 +163,19 @@ public sealed class InProcessClientTests
         var watching = Task.Run(
             async () =>
             {
-                await foreach (var response in direct.Watch(new Protos.WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("key") }, Stop))
+                await foreach (var response in direct.Watch(new Protos.WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("key") }, Cancellation))
                 {
                     begun.TrySetResult();
                 }
             },
-            Stop);
-        await begun.Task.WaitAsync(Generous, Stop);
+            Cancellation);
+        await begun.Task.WaitAsync(Generous, Cancellation);
         await host.DisposeAsync();
         Assert.Equal("etcdserver: server stopped", (await Assert.ThrowsAsync<GranaryException>(() => watching)).Message);
 
         // A later call fails immediately, and is not retried.
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => client.GetAsync("key", Stop));
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => FirstAsync(client.WatchAsync("key", cancellationToken: Stop)).WaitAsync(Generous, Stop));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => client.GetAsync("key", Cancellation));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => FirstAsync(client.WatchAsync("key", cancellationToken: Cancellation)).WaitAsync(Generous, Cancellation));
         await host.DisposeAsync();
     }
 
@@ -218,7 +218,7 @@ public sealed class InProcessClientTests
                 silo.Services.AddSingleton<FirstWrite>();
                 silo.Services.AddHostedService(static services => services.GetRequiredService<FirstWrite>());
             },
-            Stop);
+            Cancellation);
     }
 
     private static GranaryClient As(GranaryHost host, string user) => new(
@@ -228,7 +228,7 @@ public sealed class InProcessClientTests
 
     private static async Task<WatchUpdate> FirstAsync(IAsyncEnumerable<WatchUpdate> updates)
     {
-        await foreach (var update in updates.WithCancellation(Stop))
+        await foreach (var update in updates.WithCancellation(Cancellation))
         {
             return update;
         }

@@ -9,18 +9,18 @@ namespace Granary.Server.Tests.Embedding;
 /// <summary>The server that users start in their own tests.</summary>
 public sealed class TestServerTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Servers_that_start_concurrently_have_their_own_ports_and_stores()
     {
         var endpoints = await Task.WhenAll(Enumerable.Range(0, 6).Select(async i =>
         {
-            await using var server = await GranaryTestServer.StartAsync(cancellationToken: Stop);
-            Assert.Equal(2, (await server.Client.PutAsync("key", $"{i}", cancellationToken: Stop)).Revision);
-            Assert.Equal([server.Endpoint], Assert.Single(await server.Client.Administration.ListMembersAsync(Stop)).ClientUrls);
+            await using var server = await GranaryTestServer.StartAsync(cancellationToken: Cancellation);
+            Assert.Equal(2, (await server.Client.PutAsync("key", $"{i}", cancellationToken: Cancellation)).Revision);
+            Assert.Equal([server.Endpoint], Assert.Single(await server.Client.Administration.ListMembersAsync(Cancellation)).ClientUrls);
             using var http = new HttpClient();
-            Assert.Equal($"{i}", await http.GetStringAsync(new Uri($"{server.Endpoint}/kv/key"), Stop));
+            Assert.Equal($"{i}", await http.GetStringAsync(new Uri($"{server.Endpoint}/kv/key"), Cancellation));
             return server.Endpoint;
         }));
         Assert.All(endpoints, static endpoint => Assert.Matches(@"^http://127\.0\.0\.1:[1-9]\d+$", endpoint));
@@ -30,19 +30,19 @@ public sealed class TestServerTests
     public async Task A_lease_expires_exactly_when_the_fake_clock_reaches_its_TTL()
     {
         var time = new FakeTimeProvider();
-        await using var server = await GranaryTestServer.StartAsync(new() { TimeProvider = time }, Stop);
+        await using var server = await GranaryTestServer.StartAsync(new() { TimeProvider = time }, Cancellation);
         using var http = new HttpClient();
         for (var round = 0; round < 20; round++)
         {
             using var body = new StringContent("value");
-            (await http.PutAsync(new Uri($"{server.Endpoint}/kv/key?ttl=3600"), body, Stop)).EnsureSuccessStatusCode();
+            (await http.PutAsync(new Uri($"{server.Endpoint}/kv/key?ttl=3600"), body, Cancellation)).EnsureSuccessStatusCode();
             time.Advance(TimeSpan.FromHours(1) - TimeSpan.FromMilliseconds(1));
-            await server.WaitForExpiredLeasesAsync(Stop);
-            Assert.NotNull(await server.Client.GetAsync("key", Stop));
+            await server.WaitForExpiredLeasesAsync(Cancellation);
+            Assert.NotNull(await server.Client.GetAsync("key", Cancellation));
 
             time.Advance(TimeSpan.FromMilliseconds(1));
-            await server.WaitForExpiredLeasesAsync(Stop);
-            Assert.Null(await server.Client.GetAsync("key", Stop));
+            await server.WaitForExpiredLeasesAsync(Cancellation);
+            Assert.Null(await server.Client.GetAsync("key", Cancellation));
         }
     }
 
@@ -50,38 +50,38 @@ public sealed class TestServerTests
     public async Task The_holder_of_a_lease_loses_it_when_the_fake_clock_jumps()
     {
         var time = new FakeTimeProvider();
-        await using var server = await GranaryTestServer.StartAsync(new() { TimeProvider = time }, Stop);
-        await using var lease = await server.Client.GrantLeaseAsync(TimeSpan.FromMinutes(1), Stop);
-        await server.Client.PutAsync("worker", "up", new PutOptions { LeaseId = lease.Id }, Stop);
+        await using var server = await GranaryTestServer.StartAsync(new() { TimeProvider = time }, Cancellation);
+        await using var lease = await server.Client.GrantLeaseAsync(TimeSpan.FromMinutes(1), Cancellation);
+        await server.Client.PutAsync("worker", "up", new PutOptions { LeaseId = lease.Id }, Cancellation);
 
         time.Advance(TimeSpan.FromMinutes(1));
-        await server.WaitForExpiredLeasesAsync(Stop);
-        Assert.Null(await server.Client.GetAsync("worker", Stop));
-        await Eventually.Holds("the holder is notified", () => Task.FromResult(lease.Lost.IsCancellationRequested), TimeSpan.FromSeconds(60), Stop);
+        await server.WaitForExpiredLeasesAsync(Cancellation);
+        Assert.Null(await server.Client.GetAsync("worker", Cancellation));
+        await Eventually.Holds("the holder is notified", () => Task.FromResult(lease.Lost.IsCancellationRequested), TimeSpan.FromSeconds(60), Cancellation);
     }
 
     [Fact]
     public async Task A_server_with_an_open_watch_stops_while_the_clock_of_the_application_is_frozen()
     {
         var frozen = new FakeTimeProvider(DateTimeOffset.UtcNow);
-        var server = await GranaryTestServer.StartAsync(new() { ConfigureSilo = silo => silo.Services.AddSingleton<TimeProvider>(frozen) }, Stop);
+        var server = await GranaryTestServer.StartAsync(new() { ConfigureSilo = silo => silo.Services.AddSingleton<TimeProvider>(frozen) }, Cancellation);
         using var http = new HttpClient();
-        using var watch = await http.GetAsync(new Uri($"{server.Endpoint}/kv/key?watch"), HttpCompletionOption.ResponseHeadersRead, Stop);
+        using var watch = await http.GetAsync(new Uri($"{server.Endpoint}/kv/key?watch"), HttpCompletionOption.ResponseHeadersRead, Cancellation);
         watch.EnsureSuccessStatusCode();
 
-        await server.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(60), Stop);
-        await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync(new Uri($"{server.Endpoint}/health"), Stop));
+        await server.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(60), Cancellation);
+        await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync(new Uri($"{server.Endpoint}/health"), Cancellation));
     }
 
     [Fact]
     public async Task Settings_and_grains_are_added_and_a_wrong_setting_is_named()
     {
-        await using var server = await GranaryTestServer.StartAsync(new() { Settings = { ["max-txn-ops"] = "1" }, ConfigureSilo = static silo => silo.AddGranaryClient() }, Stop);
+        await using var server = await GranaryTestServer.StartAsync(new() { Settings = { ["max-txn-ops"] = "1" }, ConfigureSilo = static silo => silo.AddGranaryClient() }, Cancellation);
         Assert.Equal(1, await server.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("count").Next());
-        var rejected = await Assert.ThrowsAsync<GranaryException>(() => server.Client.Txn().Then(Op.Put("a", ""), Op.Put("b", "")).CommitAsync(Stop));
+        var rejected = await Assert.ThrowsAsync<GranaryException>(() => server.Client.Txn().Then(Op.Put("a", ""), Op.Put("b", "")).CommitAsync(Cancellation));
         Assert.Equal("etcdserver: too many operations in txn request", rejected.Message);
 
-        var wrong = await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(new() { Settings = { ["max-txn-op"] = "1" } }, Stop));
+        var wrong = await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(new() { Settings = { ["max-txn-op"] = "1" } }, Cancellation));
         Assert.Contains("max-txn-ops", wrong.Message, StringComparison.Ordinal);
     }
 
@@ -97,12 +97,12 @@ public sealed class TestServerTests
             ["advertise-client-urls"] = Any,
             ["listen-metrics-urls"] = "http://127.0.0.2:0",
         };
-        await using var host = await GranaryHost.StartAsync(settings, static _ => { }, Stop);
+        await using var host = await GranaryHost.StartAsync(settings, static _ => { }, Cancellation);
         await using var client = new GranaryClient(Assert.Single(host.ClientUrls));
-        Assert.Null(await client.GetAsync("key", Stop));
+        Assert.Null(await client.GetAsync("key", Cancellation));
         Assert.Equal(host.ClientUrls, host.HttpUrls);
         using var http = new HttpClient();
-        Assert.Contains("etcd_server_has_leader", await http.GetStringAsync(new Uri($"{Assert.Single(host.MetricsUrls.Except(host.HttpUrls))}/metrics"), Stop), StringComparison.Ordinal);
+        Assert.Contains("etcd_server_has_leader", await http.GetStringAsync(new Uri($"{Assert.Single(host.MetricsUrls.Except(host.HttpUrls))}/metrics"), Cancellation), StringComparison.Ordinal);
         Assert.Null(host.OrleansGateway);
     }
 }

@@ -15,26 +15,26 @@ public sealed class GrainDashboardTests
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseCookies = false, AllowAutoRedirect = false });
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_disabled_dashboard_adds_nothing_to_the_silo()
     {
-        await using (var on = await InProcessServer.Start(Stop, static options => options with { EnableGrainDashboard = true }))
+        await using (var on = await InProcessServer.Start(Cancellation, static options => options with { EnableGrainDashboard = true }))
         {
             Assert.NotEmpty(PartsIn(on));
         }
 
-        await using var off = await InProcessServer.Start(Stop);
+        await using var off = await InProcessServer.Start(Cancellation);
         Assert.Empty(PartsIn(off));
-        using var answer = await Http.GetAsync($"{off.Address}/console/grains/", Stop);
+        using var answer = await Http.GetAsync($"{off.Address}/console/grains/", Cancellation);
         Assert.Equal(HttpStatusCode.NotFound, answer.StatusCode);
     }
 
     [Fact]
     public async Task Other_origins_may_link_to_it_but_not_query_it()
     {
-        await using var server = await InProcessServer.Start(Stop, static options => options with { EnableGrainDashboard = true });
+        await using var server = await InProcessServer.Start(Cancellation, static options => options with { EnableGrainDashboard = true });
         foreach (var (method, path, site, expected) in ((HttpMethod, string, string, HttpStatusCode)[])
         [
             (HttpMethod.Get, "", "cross-site", HttpStatusCode.OK),
@@ -49,7 +49,7 @@ public sealed class GrainDashboardTests
         {
             using var request = new HttpRequestMessage(method, $"{server.Address}/console/grains/{path}");
             request.Headers.Add("Sec-Fetch-Site", site);
-            using var answer = await Http.SendAsync(request, Stop);
+            using var answer = await Http.SendAsync(request, Cancellation);
             Assert.Equal((method, path, site, expected), (method, path, site, answer.StatusCode));
             Assert.True(expected == HttpStatusCode.Forbidden || !answer.Headers.Contains("Access-Control-Allow-Origin"));
         }
@@ -61,14 +61,14 @@ public sealed class GrainDashboardTests
     [InlineData("{0}/console/grains/", HttpStatusCode.OK)]
     public async Task Without_TLS_the_state_of_a_grain_is_for_the_dashboards_own_page(string? page, HttpStatusCode expected)
     {
-        await using var server = await InProcessServer.Start(Stop, static options => options with { EnableGrainDashboard = true });
+        await using var server = await InProcessServer.Start(Cancellation, static options => options with { EnableGrainDashboard = true });
         using var request = new HttpRequestMessage(HttpMethod.Get, $"{server.Address}/console/grains/GrainState?grainId=1&grainType=none");
         if (page is not null)
         {
             request.Headers.Add("Referer", page.Replace("{0}", $"{server.Address}", StringComparison.Ordinal));
         }
 
-        using var answer = await Http.SendAsync(request, Stop);
+        using var answer = await Http.SendAsync(request, Cancellation);
         Assert.Equal(expected, answer.StatusCode);
     }
 
@@ -77,16 +77,16 @@ public sealed class GrainDashboardTests
     [InlineData("https", true)]
     public async Task Its_cookie_is_secure_over_TLS_also_behind_a_proxy(string scheme, bool isSecure)
     {
-        await using var server = await InProcessServer.Start(Stop, static options => options with { EnableGrainDashboard = true });
+        await using var server = await InProcessServer.Start(Cancellation, static options => options with { EnableGrainDashboard = true });
         var auth = new Auth.AuthClient(server.Channel);
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "roots" }, cancellationToken: Stop);
-        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Stop);
-        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
-        var token = (await auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "roots" }, cancellationToken: Stop)).Token;
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "roots" }, cancellationToken: Cancellation);
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Cancellation);
+        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
+        var token = (await auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "roots" }, cancellationToken: Cancellation)).Token;
         using var request = new HttpRequestMessage(HttpMethod.Post, $"{server.Address}/console/grains/session");
         request.Headers.TryAddWithoutValidation("Authorization", token);
         request.Headers.Add("Origin", $"{scheme}://{server.Channel.Target}");
-        using var answer = await Http.SendAsync(request, Stop);
+        using var answer = await Http.SendAsync(request, Cancellation);
         var cookie = Assert.Single(answer.Headers.GetValues("Set-Cookie"));
         Assert.Equal(isSecure, cookie.Contains("secure", StringComparison.Ordinal));
         Assert.Contains("path=/console/grains; ", cookie, StringComparison.Ordinal);

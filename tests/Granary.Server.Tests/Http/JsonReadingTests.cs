@@ -18,7 +18,7 @@ public sealed class JsonReadingTests
     private static readonly MessageDescriptor[] Requests =
         [.. EtcdServices.All.Where(service => !service.FullName.StartsWith("grpc.", StringComparison.Ordinal)).SelectMany(service => service.Methods).Select(method => method.InputType).Distinct()];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public void Every_request_survives_the_way_through_JSON_in_both_spellings() => Messages(depth: 3).Seeded().Sample(message =>
@@ -81,8 +81,8 @@ public sealed class JsonReadingTests
     public async Task A_syntax_error_is_located_while_the_stream_stays_open(string start, string expected)
     {
         var open = new Pipe();
-        await open.Writer.WriteAsync(Encoding.UTF8.GetBytes(start), Stop);
-        var refused = await Assert.ThrowsAsync<MalformedJsonException>(async () => await new JsonObjectReader(open.Reader, 1 << 20).Next(Stop));
+        await open.Writer.WriteAsync(Encoding.UTF8.GetBytes(start), Cancellation);
+        var refused = await Assert.ThrowsAsync<MalformedJsonException>(async () => await new JsonObjectReader(open.Reader, 1 << 20).Next(Cancellation));
         Assert.EndsWith(expected, refused.Message, StringComparison.Ordinal);
     }
 
@@ -99,12 +99,12 @@ public sealed class JsonReadingTests
         var endless = new Pipe();
         var writing = Task.Run(async () =>
         {
-            await endless.Writer.WriteAsync("{\"key\":\""u8.ToArray(), Stop);
-            while (!(await endless.Writer.WriteAsync(new byte[1024].Select(_ => (byte)'A').ToArray(), Stop)).IsCompleted)
+            await endless.Writer.WriteAsync("{\"key\":\""u8.ToArray(), Cancellation);
+            while (!(await endless.Writer.WriteAsync(new byte[1024].Select(_ => (byte)'A').ToArray(), Cancellation)).IsCompleted)
             {
             }
-        }, Stop);
-        await Assert.ThrowsAsync<MessageTooLargeException>(async () => await new JsonObjectReader(endless.Reader, 100_000).Next(Stop));
+        }, Cancellation);
+        await Assert.ThrowsAsync<MessageTooLargeException>(async () => await new JsonObjectReader(endless.Reader, 100_000).Next(Cancellation));
         await endless.Reader.CompleteAsync();
         await writing;
     }
@@ -123,7 +123,7 @@ public sealed class JsonReadingTests
             await pipe.Writer.CompleteAsync();
         });
         var found = new List<string>();
-        while (await reader.Next(Stop) is { } one)
+        while (await reader.Next(Cancellation) is { } one)
         {
             found.Add(Encoding.UTF8.GetString(one));
         }

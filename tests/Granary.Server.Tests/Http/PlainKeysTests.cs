@@ -17,11 +17,11 @@ public sealed class PlainKeysTests : IAsyncLifetime
     private InProcessServer _server = null!;
     private HttpClient _http = null!;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public async ValueTask InitializeAsync()
     {
-        _server = await InProcessServer.Start(Stop, options => options with
+        _server = await InProcessServer.Start(Cancellation, options => options with
         {
             Engine = Engine.Embedded,
             BcryptCost = 4,
@@ -42,14 +42,14 @@ public sealed class PlainKeysTests : IAsyncLifetime
     [Fact]
     public async Task The_guides_commands_print_what_it_shows()
     {
-        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs/guides/keys-over-http.md"), Stop);
+        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs/guides/keys-over-http.md"), Cancellation);
         var steps = page.Split("```console\n").Skip(1).SelectMany(static block => ("\n" + block.Split("```")[0]).Split("\n$ ").Skip(1)).ToList();
         Assert.Equal(8, steps.Count);
-        var curl = await Repository.Tool("get-curl", Stop);
+        var curl = await Repository.Tool("get-curl", Cancellation);
         foreach (var lines in steps.Select(static step => step.Split('\n')))
         {
             var command = $"'{curl}'{lines[0]["curl".Length..].Replace("localhost:2379", _server.Address, StringComparison.Ordinal)}";
-            Assert.Equal(string.Join('\n', lines[1..]).TrimEnd(), (await Tool.End(Tool.Start("sh", ["-c", command]), Stop)).Output.TrimEnd());
+            Assert.Equal(string.Join('\n', lines[1..]).TrimEnd(), (await Tool.End(Tool.Start("sh", ["-c", command]), Cancellation)).Output.TrimEnd());
         }
     }
 
@@ -61,14 +61,14 @@ public sealed class PlainKeysTests : IAsyncLifetime
         foreach (var path in paths)
         {
             using var body = new ByteArrayContent(value);
-            Assert.Equal(HttpStatusCode.NoContent, (await _http.PutAsync($"/kv/{path}", body, Stop)).StatusCode);
-            Assert.Equal(value, await _http.GetByteArrayAsync($"/kv/{path}", Stop));
+            Assert.Equal(HttpStatusCode.NoContent, (await _http.PutAsync($"/kv/{path}", body, Cancellation)).StatusCode);
+            Assert.Equal(value, await _http.GetByteArrayAsync($"/kv/{path}", Cancellation));
         }
 
         var keys = new List<string?>();
         for (var next = "/kv/p/?prefix&limit=2"; next is not null; await Send("PUT", "p/z"))
         {
-            var page = JsonDocument.Parse(await _http.GetStringAsync(next, Stop)).RootElement;
+            var page = JsonDocument.Parse(await _http.GetStringAsync(next, Cancellation)).RootElement;
             Assert.All(page.GetProperty("items").EnumerateArray(), item => Assert.Equal(value, item.GetProperty("value_base64").GetBytesFromBase64()));
             keys.AddRange(page.GetProperty("items").EnumerateArray().Select(static item => (item.TryGetProperty("key", out var key) ? key : item.GetProperty("key_base64")).GetString()));
             next = page.TryGetProperty("next", out var url) ? url.GetString() : null;
@@ -83,11 +83,11 @@ public sealed class PlainKeysTests : IAsyncLifetime
         for (var i = 0; i < 3; i++)
         {
             using var zeros = new ByteArrayContent(new byte[90_000]);
-            await _http.PutAsync($"/kv/{i}", zeros, Stop);
+            await _http.PutAsync($"/kv/{i}", zeros, Cancellation);
         }
 
-        var first = JsonDocument.Parse(await _http.GetStringAsync("/kv/?prefix", Stop)).RootElement;
-        var second = JsonDocument.Parse(await _http.GetStringAsync(first.GetProperty("next").GetString(), Stop)).RootElement;
+        var first = JsonDocument.Parse(await _http.GetStringAsync("/kv/?prefix", Cancellation)).RootElement;
+        var second = JsonDocument.Parse(await _http.GetStringAsync(first.GetProperty("next").GetString(), Cancellation)).RootElement;
         Assert.Equal((2, "2"), (first.GetProperty("items").GetArrayLength(), Assert.Single(second.GetProperty("items").EnumerateArray()).GetProperty("key").GetString()));
     }
 
@@ -110,12 +110,12 @@ public sealed class PlainKeysTests : IAsyncLifetime
         }
 
         // The lease of the rejected write was revoked.
-        Assert.Empty((await new Protos.Lease.LeaseClient(_server.Channel).LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Stop)).Leases);
-        await _server.Kv.CompactAsync(new CompactionRequest { Revision = 4 }, cancellationToken: Stop);
+        Assert.Empty((await new Protos.Lease.LeaseClient(_server.Channel).LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases);
+        await _server.Kv.CompactAsync(new CompactionRequest { Revision = 4 }, cancellationToken: Cancellation);
         Assert.Equal((410, 410), (await Status("GET", "k?rev=3"), await Status("GET", "k?watch", "Last-Event-ID:2")));
 
         using var large = new HttpRequestMessage(HttpMethod.Put, "/kv/k") { Content = new ByteArrayContent(new byte[100_001]), Headers = { TransferEncodingChunked = true } };
-        Assert.Equal(HttpStatusCode.RequestEntityTooLarge, (await _http.SendAsync(large, Stop)).StatusCode);
+        Assert.Equal(HttpStatusCode.RequestEntityTooLarge, (await _http.SendAsync(large, Cancellation)).StatusCode);
     }
 
     [Fact]
@@ -142,9 +142,9 @@ public sealed class PlainKeysTests : IAsyncLifetime
     [Fact]
     public async Task The_tag_of_another_value_at_the_same_revision_does_not_match()
     {
-        await using var earlier = await InProcessServer.Start(Stop);
+        await using var earlier = await InProcessServer.Start(Cancellation);
         using var lost = new StringContent("lost");
-        var old = ContentTag(await _http.PutAsync($"{earlier.Address}/kv/k", lost, Stop));
+        var old = ContentTag(await _http.PutAsync($"{earlier.Address}/kv/k", lost, Cancellation));
         var current = ContentTag(await Send("PUT", "k"));
         Assert.Equal((200, 304), (await Status("GET", "k", $"If-None-Match:{old}"), await Status("GET", "k", $"If-None-Match:{current}")));
         Assert.Equal((412, 412), (await Status("DELETE", "k", $"If-Match:{old}"), await Status("PUT", "k", $"If-None-Match:{current}")));
@@ -162,31 +162,31 @@ public sealed class PlainKeysTests : IAsyncLifetime
     public async Task A_store_that_reuses_revisions_confirms_only_a_content_tag(bool isInMemory)
     {
         var engine = isInMemory ? "--engine=memory" : "--engine=embedded";
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, engine);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, engine);
         var (url, snapshot) = ($"{server.Address}/kv/k", Path.Combine(server.Home, "backup.db"));
-        await Tool.Etcdctl(server, Stop, "snapshot", "save", snapshot);
-        using var lost = await _http.PutAsync(url, new StringContent("lost"), Stop);
-        await server.Stop(Stop);
+        await Tool.Etcdctl(server, Cancellation, "snapshot", "save", snapshot);
+        using var lost = await _http.PutAsync(url, new StringContent("lost"), Cancellation);
+        await server.Stop(Cancellation);
         if (!isInMemory)
         {
             Directory.Delete(server.DataDirectory, recursive: true);
-            Assert.Equal(0, (await Tool.Granary(Stop, "snapshot", "restore", snapshot, $"--data-dir={server.DataDirectory}")).ExitCode);
+            Assert.Equal(0, (await Tool.Granary(Cancellation, "snapshot", "restore", snapshot, $"--data-dir={server.DataDirectory}")).ExitCode);
         }
 
-        await server.StartAgain(Stop);
-        using var current = await _http.PutAsync(url, new StringContent("current"), Stop);
+        await server.StartAgain(Cancellation);
+        using var current = await _http.PutAsync(url, new StringContent("current"), Cancellation);
         Assert.Equal(lost.Headers.ETag, current.Headers.ETag);
         Assert.Equal((200, 200, 304), (await Get(lost.Headers.ETag!.Tag), await Get(ContentTag(lost)), await Get(ContentTag(current))));
 
         async Task<int> Get(string tag) =>
-            (int)(await _http.SendAsync(new(HttpMethod.Get, url) { Headers = { { "If-None-Match", tag } } }, Stop)).StatusCode;
+            (int)(await _http.SendAsync(new(HttpMethod.Get, url) { Headers = { { "If-None-Match", tag } } }, Cancellation)).StatusCode;
     }
 
     [Fact]
     public async Task Html_is_served_as_text_and_an_allowed_page_may_use_etags()
     {
         using var html = new StringContent("<script>alert(1)</script>", Encoding.UTF8, "text/html");
-        await _http.PutAsync("/kv/page.html", html, Stop);
+        await _http.PutAsync("/kv/page.html", html, Cancellation);
         using var response = await Send("GET", "page.html", "Accept:text/html", $"Origin:{Friend}");
         Assert.Equal("text/plain", response.Content.Headers.ContentType!.MediaType);
         Assert.Equal(["nosniff"], response.Headers.GetValues("X-Content-Type-Options"));
@@ -200,7 +200,7 @@ public sealed class PlainKeysTests : IAsyncLifetime
     {
         using var live = await Send("GET", "a/?prefix&watch");
         var puts = ((string[])["a/1", "a/2"]).Select(static key => new RequestOp { RequestPut = new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key) } });
-        await _server.Kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Stop);
+        await _server.Kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Cancellation);
         await Send("PUT", "a/3?ttl=1");
         Assert.Equal("put a/1 1, put a/2 2, put a/3 3, delete a/3 4", await Events(live, 4));
 
@@ -218,14 +218,14 @@ public sealed class PlainKeysTests : IAsyncLifetime
         Assert.Equal((204, 200, 200), (await Status("PUT", "mine/1", ann), await Status("GET", "mine/1", ann), await Status("GET", "mine/1", bearer)));
         Assert.Equal(200, await Status("GET", "mine/1", bearer.Replace("Bearer", "bearer ", StringComparison.Ordinal)));
         Assert.Equal((403, 403, 403), (await Status("PUT", "other?ttl=500", ann), await Status("GET", "?prefix", ann), await Status("GET", "other?watch", ann)));
-        Assert.Contains(await File.ReadAllLinesAsync(_audit, Stop), static line => line.Contains("\"ann\"", StringComparison.Ordinal) && line.Contains("mine/1", StringComparison.Ordinal));
+        Assert.Contains(await File.ReadAllLinesAsync(_audit, Cancellation), static line => line.Contains("\"ann\"", StringComparison.Ordinal) && line.Contains("mine/1", StringComparison.Ordinal));
 
-        await root.Administration.Keyspace.SetQuotaAsync("mine/", maxKeys: 1, cancellationToken: Stop);
+        await root.Administration.Keyspace.SetQuotaAsync("mine/", maxKeys: 1, cancellationToken: Cancellation);
         Assert.Equal(507, await Status("PUT", "mine/2", ann));
-        await root.Administration.Keyspace.SetRateLimitAsync("ann", 1, Stop);
-        await Eventually.Holds("a request is limited", async () => await Status("GET", "mine/1", ann) == 429, TimeSpan.FromMinutes(1), Stop);
-        await Eventually.Holds("a write with a TTL counts once", async () => await Status("PUT", "mine/1?ttl=500", ann) == 204, TimeSpan.FromMinutes(1), Stop);
-        await new Auth.AuthClient(_server.Channel).UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "ann", Password = "new" }, await Tenants.Headers(_server, "root"), cancellationToken: Stop);
+        await root.Administration.Keyspace.SetRateLimitAsync("ann", 1, Cancellation);
+        await Eventually.Holds("a request is limited", async () => await Status("GET", "mine/1", ann) == 429, TimeSpan.FromMinutes(1), Cancellation);
+        await Eventually.Holds("a write with a TTL counts once", async () => await Status("PUT", "mine/1?ttl=500", ann) == 204, TimeSpan.FromMinutes(1), Cancellation);
+        await new Auth.AuthClient(_server.Channel).UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "ann", Password = "new" }, await Tenants.Headers(_server, "root"), cancellationToken: Cancellation);
         Assert.Equal(401, await Status("GET", "mine/1", ann));
 
         static string Basic(string credentials) => $"Authorization:Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes(credentials))}";
@@ -234,7 +234,7 @@ public sealed class PlainKeysTests : IAsyncLifetime
     [Fact]
     public async Task The_server_accepts_every_parameter_of_the_openapi_document()
     {
-        var operations = JsonDocument.Parse(await _http.GetStringAsync("/openapi.json", Stop)).RootElement.GetProperty("paths").GetProperty("/kv/{key}");
+        var operations = JsonDocument.Parse(await _http.GetStringAsync("/openapi.json", Cancellation)).RootElement.GetProperty("paths").GetProperty("/kv/{key}");
         var parameters =
             (from method in (string[])["get", "put", "delete"]
              from parameter in operations.GetProperty(method).GetProperty("parameters").EnumerateArray()
@@ -251,9 +251,9 @@ public sealed class PlainKeysTests : IAsyncLifetime
     // Each event with the last event ID at that moment, as a browser would send it after a reconnect.
     private static async Task<string> Events(HttpResponseMessage response, int count)
     {
-        var parser = SseParser.Create(await response.Content.ReadAsStreamAsync(Stop));
-        var events = parser.EnumerateAsync(Stop).Take(count).Select(item => $"{item.EventType} {JsonDocument.Parse(item.Data).RootElement.GetProperty("key")} {parser.LastEventId}");
-        return string.Join(", ", await events.ToListAsync(Stop));
+        var parser = SseParser.Create(await response.Content.ReadAsStreamAsync(Cancellation));
+        var events = parser.EnumerateAsync(Cancellation).Take(count).Select(item => $"{item.EventType} {JsonDocument.Parse(item.Data).RootElement.GetProperty("key")} {parser.LastEventId}");
+        return string.Join(", ", await events.ToListAsync(Cancellation));
     }
 
     private static string ContentTag(HttpResponseMessage response) => response.Headers.GetValues("Granary-Content-Tag").Single();
@@ -272,6 +272,6 @@ public sealed class PlainKeysTests : IAsyncLifetime
             request.Headers.TryAddWithoutValidation(header[0], header[1]);
         }
 
-        return await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Stop);
+        return await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
     }
 }

@@ -15,7 +15,7 @@ namespace Granary.Server.Tests.IdentityProviders;
 [Collection(nameof(IssuerServer))]
 public sealed class ExternalAccessTests(IssuerServer fixture)
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private TestIssuer Issuer => fixture.Main;
 
@@ -27,17 +27,17 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
             "user add oidc:test:cy --no-password", "user grant-role oidc:test:cy own");
         var token = Issuer.Token("cy", "unknown", "devs");
         using var client = fixture.Client(token);
-        await client.Txn().Then(Op.Put("own", "1"), Op.Put("app/cy", "1")).CommitAsync(Stop);
+        await client.Txn().Then(Op.Put("own", "1"), Op.Put("app/cy", "1")).CommitAsync(Cancellation);
         Assert.Equal(["app", "own"], (await fixture.WhoAmI(token)).Roles);
-        Assert.Single(await client.Administration.GetPermissionsAsync("app", Stop));
-        await AssertDenied(client.GetAsync("own", Stop));
-        await AssertDenied(client.Administration.ListUsersAsync(Stop));
-        await client.GetAsync("app/cy", Stop);
+        Assert.Single(await client.Administration.GetPermissionsAsync("app", Cancellation));
+        await AssertDenied(client.GetAsync("own", Cancellation));
+        await AssertDenied(client.Administration.ListUsersAsync(Cancellation));
+        await client.GetAsync("app/cy", Cancellation);
 
         await AsRoot("user revoke-role oidc:test:cy own");
-        await AssertDenied(client.PutAsync("own", "2", cancellationToken: Stop));
+        await AssertDenied(client.PutAsync("own", "2", cancellationToken: Cancellation));
         await AsRoot("user grant-role oidc:test:cy root");
-        Assert.Contains("root", await client.Administration.ListUsersAsync(Stop));
+        Assert.Contains("root", await client.Administration.ListUsersAsync(Cancellation));
     }
 
     [Fact]
@@ -52,10 +52,10 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
         foreach (var token in tokens)
         {
             using var client = fixture.Client(token);
-            await AssertDenied(client.GetAsync("app/a", Stop));
-            await AssertDenied(client.PutAsync("app/a", "1", cancellationToken: Stop));
-            await AssertDenied(client.GrantExpiringLeaseAsync(Generous, Stop));
-            await AssertDenied(client.Administration.GetRolesOfAsync("oidc:test:local", Stop));
+            await AssertDenied(client.GetAsync("app/a", Cancellation));
+            await AssertDenied(client.PutAsync("app/a", "1", cancellationToken: Cancellation));
+            await AssertDenied(client.GrantExpiringLeaseAsync(Generous, Cancellation));
+            await AssertDenied(client.Administration.GetRolesOfAsync("oidc:test:local", Cancellation));
         }
     }
 
@@ -74,10 +74,10 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
         using var socket = new ClientWebSocket { Options = { Proxy = null } };
         socket.Options.AddSubProtocol("Bearer");
         socket.Options.AddSubProtocol(Issuer.Token("socket", "devs"));
-        await socket.ConnectAsync(new Uri($"ws://{fixture.Server.Endpoint}/v3/watch"), Stop);
-        await socket.SendAsync(Encoding.UTF8.GetBytes($"{{\"create_request\":{Range}}}"), WebSocketMessageType.Text, true, Stop);
+        await socket.ConnectAsync(new Uri($"ws://{fixture.Server.Endpoint}/v3/watch"), Cancellation);
+        await socket.SendAsync(Encoding.UTF8.GetBytes($"{{\"create_request\":{Range}}}"), WebSocketMessageType.Text, true, Cancellation);
         var buffer = new byte[4096];
-        var response = Encoding.UTF8.GetString(buffer, 0, (await socket.ReceiveAsync(buffer, Stop)).Count);
+        var response = Encoding.UTF8.GetString(buffer, 0, (await socket.ReceiveAsync(buffer, Cancellation)).Count);
         Assert.EndsWith("\"created\":true}}", response.TrimEnd(), StringComparison.Ordinal);
     }
 
@@ -85,11 +85,11 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
     public async Task Etcdctl_logs_in_with_the_token_as_its_password_and_is_audited_under_the_identity()
     {
         var put = await Tool.Etcdctl(
-            fixture.Server, Stop, $"--user=oidc-token:\uFEFF{Issuer.Token("ctl", "devs")}\r\n", "put", "app/c", "1");
+            fixture.Server, Cancellation, $"--user=oidc-token:\uFEFF{Issuer.Token("ctl", "devs")}\r\n", "put", "app/c", "1");
         Assert.True(put.ExitCode == 0, put.All);
         await fixture.Logged("Auth/Authenticate", "\"oidc:test:ctl\"");
         await fixture.Logged("KV/Put", "\"oidc:test:ctl\"");
-        Assert.Matches("authentication failed", (await Tool.Etcdctl(fixture.Server, Stop, "--user=oidc-token:wrong", "get", "app/c")).All);
+        Assert.Matches("authentication failed", (await Tool.Etcdctl(fixture.Server, Cancellation, "--user=oidc-token:wrong", "get", "app/c")).All);
     }
 
     [Fact]
@@ -103,25 +103,25 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
             Assert.True(life < Generous, "The login or the watch is always rejected.");
             var token = Issuer.Token(DateTimeOffset.UtcNow + life, "ann", "devs");
             var login = new AuthenticateRequest { Name = "oidc-token", Password = token };
-            var session = new Auth.AuthClient(fixture.Server.Channel).AuthenticateAsync(login, cancellationToken: Stop).ResponseAsync;
+            var session = new Auth.AuthClient(fixture.Server.Channel).AuthenticateAsync(login, cancellationToken: Cancellation).ResponseAsync;
             if (await Record.ExceptionAsync(() => session) is not null)
             {
                 continue;
             }
 
             using var watch = new Watch.WatchClient(fixture.Server.Channel).Watch(With((await session).Token));
-            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes("app/late") } }, Stop);
-            Assert.True(await watch.ResponseStream.MoveNext(Stop));
+            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes("app/late") } }, Cancellation);
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
             if (watch.ResponseStream.Current.Canceled)
             {
                 continue;
             }
 
             await fixture.BecomesInvalid((await session).Token);
-            var put = await writer.PutAsync("app/late", "secret", cancellationToken: Stop);
-            Assert.True(await watch.ResponseStream.MoveNext(Stop));
+            var put = await writer.PutAsync("app/late", "secret", cancellationToken: Cancellation);
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
             Assert.Equal((0, put.Revision - 1), (watch.ResponseStream.Current.Events.Count, watch.ResponseStream.Current.Header.Revision));
-            var end = await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Stop));
+            var end = await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Cancellation));
             Assert.Equal(StatusCode.Unauthenticated, end.StatusCode);
             return;
         }
@@ -137,28 +137,28 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
             "the usage names the identity",
             async () => await Read() is null && (await admin.UsageAsync(new(), With(root))).Users.Any(u => u.Name == "oidc:test:busy"),
             Generous,
-            Stop);
+            Cancellation);
 
         var ofGroup = admin.LimitSetAsync(new() { Limit = new() { User = "oidc-group:test:devs", MaxRequestsPerSecond = 1 } }, With(root));
         Assert.Matches("a group cannot", (await Record.ExceptionAsync(() => ofGroup.ResponseAsync))?.Message);
 
         await admin.LimitSetAsync(new() { Limit = new Limit { User = "oidc:test:busy", MaxRequestsPerSecond = 1 } }, With(root));
-        await Eventually.Holds("the rate applies", async () => (await Read())?.Message == "etcdserver: too many requests", Generous, Stop);
+        await Eventually.Holds("the rate applies", async () => (await Read())?.Message == "etcdserver: too many requests", Generous, Cancellation);
 
-        ValueTask<Exception?> Read() => Record.ExceptionAsync(() => client.GetAsync("app/a", Stop));
+        ValueTask<Exception?> Read() => Record.ExceptionAsync(() => client.GetAsync("app/a", Cancellation));
     }
 
     private static async Task AssertDenied(Task call) =>
         Assert.Equal("etcdserver: permission denied", (await Assert.ThrowsAsync<GranaryException>(() => call)).Message);
 
-    private Task AsRoot(params string[] commands) => AuthSetup.AsRoot(fixture.Server, Stop, commands);
+    private Task AsRoot(params string[] commands) => AuthSetup.AsRoot(fixture.Server, Cancellation, commands);
 
     private async Task<string> Send(HttpMethod method, string path, AuthenticationHeaderValue credentials, string? body = null)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         using var request = new HttpRequestMessage(method, fixture.Server.Address + path) { Headers = { Authorization = credentials } };
         request.Content = body is null ? null : new StringContent(body);
-        using var response = await http.SendAsync(request, Stop);
-        return await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(Stop);
+        using var response = await http.SendAsync(request, Cancellation);
+        return await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(Cancellation);
     }
 }

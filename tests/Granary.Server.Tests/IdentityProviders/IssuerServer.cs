@@ -35,18 +35,18 @@ public sealed class IssuerServer : IAsyncLifetime
 
     public string KeyFile => Path.Combine(Server.Home, "keys.json");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public static CallOptions With(string token) => new(new Metadata { { "token", token } }, DateTime.UtcNow + Generous, Stop);
+    public static CallOptions With(string token) => new(new Metadata { { "token", token } }, DateTime.UtcNow + Generous, Cancellation);
 
     public async ValueTask InitializeAsync()
     {
-        await File.WriteAllTextAsync(KeyFile, $"{InFile.KeySet}\n".ReplaceLineEndings("\r\n"), Encoding.Unicode, Stop);
+        await File.WriteAllTextAsync(KeyFile, $"{InFile.KeySet}\n".ReplaceLineEndings("\r\n"), Encoding.Unicode, Cancellation);
         Server.Flags.Add($"{Main.Flag};{Rotating.Spec};{Failing.Spec}");
         Server.Flags.Add(Silent.Flag);
         Server.Flags.Add($"{InFile.Flag},jwks-file={KeyFile},refresh-interval=1s,username-claim=email,groups-claim=realm_access.roles");
-        await Server.StartAgain(Stop);
-        await AuthSetup.Enable(Server, Stop, "oidc-group:test:devs");
+        await Server.StartAgain(Cancellation);
+        await AuthSetup.Enable(Server, Cancellation, "oidc-group:test:devs");
         await Accepted(Main.Token("first"));
     }
 
@@ -62,20 +62,20 @@ public sealed class IssuerServer : IAsyncLifetime
     {
         var status = default(Status);
         await Eventually.Holds(
-            "there is a verdict", async () => (status = await StatusOf(token)).StatusCode != StatusCode.Unavailable, Generous, Stop);
+            "there is a verdict", async () => (status = await StatusOf(token)).StatusCode != StatusCode.Unavailable, Generous, Cancellation);
         return status;
     }
 
     public async Task Accepted(string token) => Assert.Equal(Status.DefaultSuccess, await Verdict(token));
 
     public Task BecomesInvalid(string token) => Eventually.Holds(
-        "the token is invalid", async () => (await StatusOf(token)).StatusCode == StatusCode.Unauthenticated, Generous, Stop);
+        "the token is invalid", async () => (await StatusOf(token)).StatusCode == StatusCode.Unauthenticated, Generous, Cancellation);
 
     public Task Logged(params string[] parts) => Eventually.Holds(
         $"a log line has {string.Join(" and ", parts)}",
         () => Task.FromResult(Server.Log.Split('\n').Any(line => parts.All(line.Contains))),
         Generous,
-        Stop);
+        Cancellation);
 
     public GranaryClient Client(string token) =>
         new(new GranaryClientOptions { Endpoints = { Server.Address }, TokenProvider = _ => new(token), CallTimeout = Generous });

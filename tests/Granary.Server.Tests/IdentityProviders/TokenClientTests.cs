@@ -14,7 +14,7 @@ public sealed class TokenClientTests(IssuerServer fixture)
 {
     private readonly string _file = Path.Combine(fixture.Server.Home, Path.GetRandomFileName());
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private TestIssuer Issuer => fixture.Main;
 
@@ -25,21 +25,21 @@ public sealed class TokenClientTests(IssuerServer fixture)
         var life = TimeSpan.FromSeconds(4);
         using var client = new GranaryClient(
             new GranaryClientOptions { Endpoints = { fixture.Server.Address }, TokenProvider = Issue, CallTimeout = Generous });
-        await using var lease = await client.GrantLeaseAsync(Extended, Stop);
+        await using var lease = await client.GrantLeaseAsync(Extended, Cancellation);
         var options = new WatchOptions { ReportProgress = true };
-        await using var watch = client.WatchAsync(KeyRange.Prefix("app/idle/"), options, Stop).GetAsyncEnumerator(Stop);
+        await using var watch = client.WatchAsync(KeyRange.Prefix("app/idle/"), options, Cancellation).GetAsyncEnumerator(Cancellation);
         Assert.True(await watch.MoveNextAsync());
         life = Extended;
         await fixture.BecomesInvalid(issued.Last());
 
-        Assert.NotNull(await client.RenewLeaseAsync(lease.Id, Stop));
-        await client.PutAsync("app/other", "1", cancellationToken: Stop);
-        var other = await client.PutAsync("app/other", "2", cancellationToken: Stop);
-        await AuthSetup.AsRoot(fixture.Server, Stop, $"compact {other.Revision}");
-        var put = await client.PutAsync("app/idle/a", "1", new PutOptions { LeaseId = lease.Id }, Stop);
+        Assert.NotNull(await client.RenewLeaseAsync(lease.Id, Cancellation));
+        await client.PutAsync("app/other", "1", cancellationToken: Cancellation);
+        var other = await client.PutAsync("app/other", "2", cancellationToken: Cancellation);
+        await AuthSetup.AsRoot(fixture.Server, Cancellation, $"compact {other.Revision}");
+        var put = await client.PutAsync("app/idle/a", "1", new PutOptions { LeaseId = lease.Id }, Cancellation);
         do
         {
-            Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(Generous, Stop));
+            Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(Generous, Cancellation));
         }
         while (watch.Current.Events.Count == 0);
         Assert.Equal(put.Revision, Assert.Single(watch.Current.Events).Revision);
@@ -69,16 +69,16 @@ public sealed class TokenClientTests(IssuerServer fixture)
             : Issuer.Token("ann", "devs"));
         using var client = new GranaryClient(options);
         using var writer = fixture.Client(Issuer.Token("bob", "devs"));
-        await using var watch = client.WatchAsync(KeyRange.Prefix("app/late/"), new WatchOptions { ReportProgress = true }, Stop)
-            .GetAsyncEnumerator(Stop);
+        await using var watch = client.WatchAsync(KeyRange.Prefix("app/late/"), new WatchOptions { ReportProgress = true }, Cancellation)
+            .GetAsyncEnumerator(Cancellation);
         Assert.True(await watch.MoveNextAsync());
 
         isStale = true;
         await fixture.BecomesInvalid(last);
-        var put = await writer.PutAsync("app/late/a", "1", cancellationToken: Stop);
+        var put = await writer.PutAsync("app/late/a", "1", cancellationToken: Cancellation);
         while (watch.Current.Events.Count == 0)
         {
-            Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(Generous, Stop));
+            Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(Generous, Cancellation));
         }
 
         Assert.Equal(put.Revision, Assert.Single(watch.Current.Events).Revision);
@@ -100,13 +100,13 @@ public sealed class TokenClientTests(IssuerServer fixture)
 
         time.Advance(TimeSpan.FromMinutes(2));
         Assert.Equal("oidc:test:1", await User());
-        await Eventually.Holds("the new token is used", async () => await User() == "oidc:test:3", Generous, Stop);
+        await Eventually.Holds("the new token is used", async () => await User() == "oidc:test:3", Generous, Cancellation);
 
         async Task<string> User()
         {
             time.Advance(TimeSpan.FromMilliseconds(200));
             var call = calls.Invoke(
-                (invoker, with) => new Identities.IdentitiesClient(invoker).WhoAmIAsync(new(), with).ResponseAsync, Stop);
+                (invoker, with) => new Identities.IdentitiesClient(invoker).WhoAmIAsync(new(), with).ResponseAsync, Cancellation);
             return (await call).User;
         }
     }
@@ -117,10 +117,10 @@ public sealed class TokenClientTests(IssuerServer fixture)
         var options = new GranaryClientOptions { CallTimeout = Generous };
         options.UseConnectionString($"{fixture.Server.Address};TokenFile={_file}");
         using var client = new GranaryClient(options);
-        await File.WriteAllTextAsync(_file, new IssuerKey("first").Sign(Issuer.Claims("ann")), Stop);
-        Assert.Matches("invalid auth token", (await Assert.ThrowsAsync<GranaryException>(() => client.GetAsync("app/no", Stop))).Message);
-        await File.WriteAllTextAsync(_file, $"{Issuer.Token("ann", "devs")}\r\n", Encoding.Unicode, Stop);
-        Assert.Null(await client.GetAsync("app/no", Stop));
+        await File.WriteAllTextAsync(_file, new IssuerKey("first").Sign(Issuer.Claims("ann")), Cancellation);
+        Assert.Matches("invalid auth token", (await Assert.ThrowsAsync<GranaryException>(() => client.GetAsync("app/no", Cancellation))).Message);
+        await File.WriteAllTextAsync(_file, $"{Issuer.Token("ann", "devs")}\r\n", Encoding.Unicode, Cancellation);
+        Assert.Null(await client.GetAsync("app/no", Cancellation));
 
         (options.UserName, options.Password) = ("ann", "secret");
         Assert.Matches("Set only one of", Assert.Throws<ArgumentException>(() => new GranaryClient(options)).Message);
@@ -129,7 +129,7 @@ public sealed class TokenClientTests(IssuerServer fixture)
     [Fact]
     public async Task Whoami_shows_the_identity_or_the_reason()
     {
-        await File.WriteAllTextAsync(_file, Issuer.Token(new DateTimeOffset(2099, 1, 2, 3, 4, 5, default), "ann", "devs", "qa"), Stop);
+        await File.WriteAllTextAsync(_file, Issuer.Token(new DateTimeOffset(2099, 1, 2, 3, 4, 5, default), "ann", "devs", "qa"), Cancellation);
         Assert.Equal(
             """
             user:    oidc:test:ann
@@ -156,5 +156,5 @@ public sealed class TokenClientTests(IssuerServer fixture)
     }
 
     private Task<Tool> Run(string command, string file, string input = "") =>
-        Tool.End(Tool.StartGranary(command, "--endpoints", fixture.Server.Endpoint, "--token-file", file), Stop, input);
+        Tool.End(Tool.StartGranary(command, "--endpoints", fixture.Server.Endpoint, "--token-file", file), Cancellation, input);
 }

@@ -18,7 +18,7 @@ namespace Granary.Server.Tests.IdentityProviders;
 [Collection(nameof(IssuerServer))]
 public sealed class TokenValidationTests(IssuerServer fixture)
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private TestIssuer Issuer => fixture.Main;
 
@@ -89,9 +89,9 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         using var bucket = new TestIssuer();
         using var issuer = new TestIssuer { KeyHost = bucket };
         var file = Path.Combine(fixture.Server.Home, "bearer");
-        await File.WriteAllTextAsync(file, "secret", Stop);
+        await File.WriteAllTextAsync(file, "secret", Cancellation);
 
-        await new IssuerDocuments(new("test", issuer.Url, "granary") { BearerTokenFile = file }).LoadKeys(Stop);
+        await new IssuerDocuments(new("test", issuer.Url, "granary") { BearerTokenFile = file }).LoadKeys(Cancellation);
 
         Assert.Equal(("Bearer secret", null), (issuer.LastAuthorization, bucket.LastAuthorization));
     }
@@ -124,7 +124,7 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         using var issuer = new TestIssuer();
         using var issuers = new TrustedIssuers(IssuerOptions.ParseAll(issuer.Spec), NullLogger.Instance);
         var clock = Stopwatch.StartNew();
-        await issuers.StartAsync(Stop);
+        await issuers.StartAsync(Cancellation);
         await Validated(issuers, issuer.Key.Sign(issuer.Claims("ann"), header));
 
         // If that token arrived during the first load, it has asked for another. The first rotation uses that one up.
@@ -134,13 +134,13 @@ public sealed class TokenValidationTests(IssuerServer fixture)
 
         var next = new IssuerKey("first");
         var token = next.Sign(issuer.Claims("ann"), header);
-        var forged = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => issuers.Validate(token, Stop)));
+        var forged = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => issuers.Validate(token, Cancellation)));
         Assert.All(forged, static verdict => Assert.IsType<TokenVerdict.Rejected>(verdict));
 
         issuer.KeySet = IssuerKey.SetOf(next);
         await Validated(issuers, token);
         Assert.InRange(issuer.Requests.Count(static path => path == "/keys"), 2, 1 + (clock.Elapsed.TotalSeconds / 1.9));
-        await issuers.StopAsync(Stop);
+        await issuers.StopAsync(Cancellation);
     }
 
     [Theory]
@@ -150,14 +150,14 @@ public sealed class TokenValidationTests(IssuerServer fixture)
     {
         using var issuer = new TestIssuer();
         var file = Path.Combine(fixture.Server.Home, "rke.json");
-        await File.WriteAllTextAsync(file, issuer.KeySet, Stop);
+        await File.WriteAllTextAsync(file, issuer.KeySet, Cancellation);
         var spec = $"name=k8s,url=rke,audience=granary,{setting}={(setting == "jwks-file" ? file : $"{issuer.Url}/keys")}";
         using var issuers = new TrustedIssuers(IssuerOptions.ParseAll(spec), NullLogger.Instance);
-        await issuers.StartAsync(Stop);
+        await issuers.StartAsync(Cancellation);
         var claims = issuer.Claims("ann");
         claims["iss"] = "rke";
         await Validated(issuers, issuer.Key.Sign(claims));
-        await issuers.StopAsync(Stop);
+        await issuers.StopAsync(Cancellation);
     }
 
     [Theory]
@@ -168,7 +168,7 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         http.DefaultRequestHeaders.Authorization = new(scheme, Issuer.Token("ann", "devs"));
         using var body = new StringContent("""{"key":"YXBwL2E="}""");
-        using var response = await http.PostAsync($"{fixture.Server.Address}/v3/kv/range", body, Stop);
+        using var response = await http.PostAsync($"{fixture.Server.Address}/v3/kv/range", body, Cancellation);
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
     }
 
@@ -183,7 +183,7 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         await fixture.Logged("cannot load the keys of the issuer failing", "status 403: set bearer-token-file");
 
         Assert.Equal("oidc:failing:after", (await fixture.WhoAmI(fixture.Failing.Token("after"))).User);
-        await AuthSetup.AsRoot(fixture.Server, Stop, "user list");
+        await AuthSetup.AsRoot(fixture.Server, Cancellation, "user list");
         Assert.Equal("granary: the keys of the issuer silent cannot be loaded; see the server's log", (await waiting).Detail);
     }
 
@@ -198,14 +198,14 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         claims["email_verified"] = false;
         await AssertRejected(fixture.InFile.Key.Sign(claims), "has not verified its email address");
 
-        await File.WriteAllTextAsync(fixture.KeyFile, IssuerKey.SetOf(new IssuerKey("first")), Encoding.UTF8, Stop);
+        await File.WriteAllTextAsync(fixture.KeyFile, IssuerKey.SetOf(new IssuerKey("first")), Encoding.UTF8, Cancellation);
         await fixture.BecomesInvalid(token);
         Assert.Empty(fixture.InFile.Requests);
     }
 
     // A busy machine may not load the keys within one call.
     private static Task Validated(TrustedIssuers issuers, string token) =>
-        Eventually.Holds("the token is accepted", async () => await issuers.Validate(token, Stop) is TokenVerdict.Accepted, Generous, Stop);
+        Eventually.Holds("the token is accepted", async () => await issuers.Validate(token, Cancellation) is TokenVerdict.Accepted, Generous, Cancellation);
 
     private string TokenWith(string claim, JsonNode? value)
     {
@@ -234,6 +234,6 @@ public sealed class TokenValidationTests(IssuerServer fixture)
                 return fixture.Server.Log.Split('\n').Any(line => ((string[])["rejected a token from", reason]).All(line.Contains));
             },
             Generous,
-            Stop);
+            Cancellation);
     }
 }

@@ -14,7 +14,7 @@ public sealed class LargeDeletionTests
     private const int Many = 100_000;
     private const int KeysPerTxn = 100;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [Trait(Tier.Name, Tier.Full)]
@@ -23,18 +23,18 @@ public sealed class LargeDeletionTests
     [InlineData(true, "k050000")]
     public async Task A_large_deletion_has_one_revision_for_watchers_and_does_not_block_writes(bool byLease, string split)
     {
-        await using var server = await InProcessServer.Start(Stop, options => options with
+        await using var server = await InProcessServer.Start(Cancellation, options => options with
         {
             Engine = Engine.Embedded,
             InitialRangeSplits = split.Length > 0 ? [split] : [],
         });
         var leases = new Lease.LeaseClient(server.Channel);
-        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Stop);
+        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Cancellation);
         await Fill(server, Many);
         using var whole = await Watch(server, fragment: false);
         using var inFragments = await Watch(server, fragment: true);
 
-        using var done = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var done = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var slowest = TimeSpan.Zero;
         var beside = 0;
         var putting = Task.Run(async () =>
@@ -42,22 +42,22 @@ public sealed class LargeDeletionTests
             while (!done.IsCancellationRequested)
             {
                 var start = Stopwatch.GetTimestamp();
-                await server.Kv.PutAsync(new PutRequest { Key = Bytes("other") }, cancellationToken: Stop);
+                await server.Kv.PutAsync(new PutRequest { Key = Bytes("other") }, cancellationToken: Cancellation);
                 slowest = TimeSpan.FromTicks(Math.Max(slowest.Ticks, Stopwatch.GetElapsedTime(start).Ticks));
                 beside += server.Replica.HasBulkDeletions ? 1 : 0;
             }
-        }, Stop);
+        }, Cancellation);
         var begin = Stopwatch.GetTimestamp();
         var revision = byLease
-            ? (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop)).Header.Revision
-            : (await server.Kv.DeleteRangeAsync(All, cancellationToken: Stop)).Header.Revision;
+            ? (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Cancellation)).Header.Revision
+            : (await server.Kv.DeleteRangeAsync(All, cancellationToken: Cancellation)).Header.Revision;
         var took = Stopwatch.GetElapsedTime(begin);
 
         // While the keys are being removed from the store, none is visible, and all remain readable at earlier revisions.
-        Assert.Equal(0, (await server.Kv.RangeAsync(Count(0), cancellationToken: Stop)).Count);
-        Assert.Equal(0, (await server.Kv.RangeAsync(Count(revision), cancellationToken: Stop)).Count);
-        Assert.Equal(Many, (await server.Kv.RangeAsync(Count(revision - 1), cancellationToken: Stop)).Count);
-        var lease = await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 7, Keys = true }, cancellationToken: Stop);
+        Assert.Equal(0, (await server.Kv.RangeAsync(Count(0), cancellationToken: Cancellation)).Count);
+        Assert.Equal(0, (await server.Kv.RangeAsync(Count(revision), cancellationToken: Cancellation)).Count);
+        Assert.Equal(Many, (await server.Kv.RangeAsync(Count(revision - 1), cancellationToken: Cancellation)).Count);
+        var lease = await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 7, Keys = true }, cancellationToken: Cancellation);
         Assert.Equal((byLease ? 0 : 600, 0), (lease.GrantedTTL, lease.Keys.Count));
         MustBeTheDeletion(Assert.Single(await ReadAll(whole)).Events, revision);
         var fragments = await ReadAll(inFragments);
@@ -65,10 +65,10 @@ public sealed class LargeDeletionTests
         Assert.All(fragments, fragment => Assert.Equal(!ReferenceEquals(fragment, fragments[^1]), fragment.Fragment));
         MustBeTheDeletion([.. fragments.SelectMany(fragment => fragment.Events)], revision);
 
-        await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasBulkDeletions), Generous, Stop);
+        await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasBulkDeletions), Generous, Cancellation);
         await done.CancelAsync();
         await putting;
-        Assert.Equal(Many, (await server.Kv.RangeAsync(Count(revision - 1), cancellationToken: Stop)).Count);
+        Assert.Equal(Many, (await server.Kv.RangeAsync(Count(revision - 1), cancellationToken: Cancellation)).Count);
         TestContext.Current.TestOutputHelper!.WriteLine($"deleting took {took.TotalMilliseconds:F0} ms, the slowest put meanwhile {slowest.TotalMilliseconds:F0} ms");
         Assert.True(beside > 0, "no put went through while the keys left the store");
     }
@@ -79,7 +79,7 @@ public sealed class LargeDeletionTests
     public async Task Large_deletions_with_concurrent_writes_lose_nothing_and_report_exact_counts(string split)
     {
         const int Keys = 5_000;
-        await using var server = await InProcessServer.Start(Stop, options => options with { InitialRangeSplits = split.Length > 0 ? [split] : [] });
+        await using var server = await InProcessServer.Start(Cancellation, options => options with { InitialRangeSplits = split.Length > 0 ? [split] : [] });
         var leases = new Lease.LeaseClient(server.Channel);
         using var watch = await Watch(server, fragment: false, puts: true);
         var seed = Seeds.Next();
@@ -87,9 +87,9 @@ public sealed class LargeDeletionTests
         var last = 0L;
         for (var round = 0; round < 6; round++)
         {
-            await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Stop);
+            await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Cancellation);
             await Fill(server, Keys);
-            using var deleted = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+            using var deleted = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
             var writing = Enumerable.Range(0, 4).Select(i => Task.Run(async () =>
             {
                 var random = new Random(seed + i);
@@ -97,20 +97,20 @@ public sealed class LargeDeletionTests
                 {
                     var key = Bytes(Name(random.Next(Keys)));
                     await (random.Next(3) == 0
-                        ? server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = key }, cancellationToken: Stop).ResponseAsync
-                        : (Task)server.Kv.PutAsync(new PutRequest { Key = key }, cancellationToken: Stop).ResponseAsync);
+                        ? server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = key }, cancellationToken: Cancellation).ResponseAsync
+                        : (Task)server.Kv.PutAsync(new PutRequest { Key = key }, cancellationToken: Cancellation).ResponseAsync);
                 }
-            }, Stop)).ToArray();
+            }, Cancellation)).ToArray();
             if (round % 2 == 0)
             {
-                var response = await server.Kv.DeleteRangeAsync(All, cancellationToken: Stop);
+                var response = await server.Kv.DeleteRangeAsync(All, cancellationToken: Cancellation);
                 deletions[response.Header.Revision] = response.Deleted;
             }
 
-            await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop);
+            await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Cancellation);
             await deleted.CancelAsync();
             await Task.WhenAll(writing);
-            last = (await server.Kv.PutAsync(new PutRequest { Key = Bytes("k-last") }, cancellationToken: Stop)).Header.Revision;
+            last = (await server.Kv.PutAsync(new PutRequest { Key = Bytes("k-last") }, cancellationToken: Cancellation)).Header.Revision;
         }
 
         // The watcher's events account for every change.
@@ -118,7 +118,7 @@ public sealed class LargeDeletionTests
         var perRevision = new Dictionary<long, long>();
         for (var at = 0L; at < last;)
         {
-            Assert.True(await watch.ResponseStream.MoveNext(Stop).WaitAsync(Generous, Stop));
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation).WaitAsync(Generous, Cancellation));
             foreach (var change in watch.ResponseStream.Current.Events)
             {
                 at = change.Kv.ModRevision;
@@ -135,25 +135,25 @@ public sealed class LargeDeletionTests
         }
 
         Assert.All(deletions, deletion => Assert.Equal(deletion.Value, perRevision[deletion.Key]));
-        var all = await server.Kv.RangeAsync(new RangeRequest { Key = All.Key, RangeEnd = All.RangeEnd }, cancellationToken: Stop);
+        var all = await server.Kv.RangeAsync(new RangeRequest { Key = All.Key, RangeEnd = All.RangeEnd }, cancellationToken: Cancellation);
         Assert.Equal(seen.Select(entry => (entry.Key, entry.Value)), all.Kvs.Select(pair => (pair.Key.ToStringUtf8(), pair.ModRevision)));
         Assert.DoesNotContain(all.Kvs, pair => pair.Lease != 0);
-        await Eventually.Holds("no latch is left", () => Task.FromResult(server.Latches.Count == 0), TimeSpan.FromMinutes(1), Stop);
+        await Eventually.Holds("no latch is left", () => Task.FromResult(server.Latches.Count == 0), TimeSpan.FromMinutes(1), Cancellation);
     }
 
     [Fact]
     public async Task A_watcher_gets_the_previous_values_of_a_large_deletion()
     {
         const int Keys = 10_000;
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         var leases = new Lease.LeaseClient(server.Channel);
-        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Stop);
+        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Cancellation);
         await Fill(server, Keys);
         using var watch = await Watch(server, fragment: false, prevKv: true);
         using var without = await Watch(server, fragment: false);
-        var revision = (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop)).Header.Revision;
-        var again = await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(0)) }, cancellationToken: Stop);
-        await server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes(Name(0)) }, cancellationToken: Stop);
+        var revision = (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Cancellation)).Header.Revision;
+        var again = await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(0)) }, cancellationToken: Cancellation);
+        await server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes(Name(0)) }, cancellationToken: Cancellation);
 
         var events = (await ReadAll(watch, Keys + 1)).SelectMany(response => response.Events).ToList();
         Assert.All(events.Take(Keys), change => Assert.Equal(
@@ -167,11 +167,11 @@ public sealed class LargeDeletionTests
     public async Task A_txn_that_is_too_large_for_the_log_does_not_fail_its_batch()
     {
         const int LargeValues = 40;
-        await using var server = await InProcessServer.Start(Stop, options => options with { Engine = Engine.Embedded });
+        await using var server = await InProcessServer.Start(Cancellation, options => options with { Engine = Engine.Embedded });
         var value = ByteString.CopyFrom(new byte[1_400_000]);
         for (var i = 0; i < LargeValues; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(i)), Value = value }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(i)), Value = value }, cancellationToken: Cancellation);
         }
 
         // The request is small, but it writes each of the values again.
@@ -185,16 +185,16 @@ public sealed class LargeDeletionTests
         };
         using var counters = new Counters(server);
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
-        await server.Writer().Latch(latch, Stop);
+        await server.Writer().Latch(latch, Cancellation);
         var calls = new List<Task<long>>();
         for (var i = 0; i < 7; i++)
         {
             calls.Add(i == 3
-                ? Revision(server.Kv.TxnAsync(tooLarge, cancellationToken: Stop).ResponseAsync, txn => txn.Header)
+                ? Revision(server.Kv.TxnAsync(tooLarge, cancellationToken: Cancellation).ResponseAsync, txn => txn.Header)
                 : Revision(
-                    server.Kv.PutAsync(new PutRequest { Key = Bytes("small" + i) }, cancellationToken: Stop).ResponseAsync,
+                    server.Kv.PutAsync(new PutRequest { Key = Bytes("small" + i) }, cancellationToken: Cancellation).ResponseAsync,
                     put => put.Header));
-            await Eventually.Holds("it waits", () => Task.FromResult(counters["granary.writes.queued"] == calls.Count), Generous, Stop);
+            await Eventually.Holds("it waits", () => Task.FromResult(counters["granary.writes.queued"] == calls.Count), Generous, Cancellation);
         }
 
         await server.Writer().Release(latch);
@@ -202,7 +202,7 @@ public sealed class LargeDeletionTests
         Assert.Equal((StatusCode.InvalidArgument, "etcdserver: request is too large"), (error.StatusCode, error.Status.Detail));
         calls.RemoveAt(3);
         Assert.Equal(Enumerable.Range(LargeValues + 2, 6).Select(revision => (long)revision), await Task.WhenAll(calls));
-        var unchanged = await server.Kv.RangeAsync(new RangeRequest { Key = Bytes(Name(0)) }, cancellationToken: Stop);
+        var unchanged = await server.Kv.RangeAsync(new RangeRequest { Key = Bytes(Name(0)) }, cancellationToken: Cancellation);
         Assert.Equal(1, Assert.Single(unchanged.Kvs).Version);
 
         static async Task<long> Revision<T>(Task<T> call, Func<T, ResponseHeader> header) => header(await call).Revision;
@@ -221,22 +221,22 @@ public sealed class LargeDeletionTests
             {
                 var puts = Enumerable.Range(txn * KeysPerTxn, KeysPerTxn)
                     .Select(i => new RequestOp { RequestPut = new PutRequest { Key = Bytes(Name(i)), Value = Bytes("v"), Lease = 7 } });
-                await server.Kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Stop);
+                await server.Kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Cancellation);
             }
         }));
     }
 
     private static async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> Watch(InProcessServer server, bool fragment, bool puts = false, bool prevKv = false)
     {
-        var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
+        var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
         var create = new WatchCreateRequest { Key = All.Key, RangeEnd = All.RangeEnd, Fragment = fragment, PrevKv = prevKv };
         if (!puts)
         {
             create.Filters.Add(WatchCreateRequest.Types.FilterType.Noput);
         }
 
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop) && watch.ResponseStream.Current.Created);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation) && watch.ResponseStream.Current.Created);
         return watch;
     }
 
@@ -245,7 +245,7 @@ public sealed class LargeDeletionTests
         var responses = new List<WatchResponse>();
         for (var events = 0; events < count; events += responses[^1].Events.Count)
         {
-            Assert.True(await watch.ResponseStream.MoveNext(Stop).WaitAsync(Generous, Stop));
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation).WaitAsync(Generous, Cancellation));
             responses.Add(watch.ResponseStream.Current);
         }
 
@@ -275,16 +275,16 @@ public sealed class LargeDeletionTests
             const int ValueBytes = 100_000;
             const int SampleBytes = 16 << 20;
             const long Bound = (long)Keys * ValueBytes / 5;
-            await using var server = await InProcessServer.Start(Stop, options => options with { Engine = Engine.Embedded });
+            await using var server = await InProcessServer.Start(Cancellation, options => options with { Engine = Engine.Embedded });
             var leases = new Lease.LeaseClient(server.Channel);
-            await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Stop);
+            await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Cancellation);
             var value = ByteString.CopyFrom(new byte[ValueBytes]);
             var next = -1;
             await Task.WhenAll(Enumerable.Range(0, 4).Select(async _ =>
             {
                 for (var i = Interlocked.Increment(ref next); i < Keys; i = Interlocked.Increment(ref next))
                 {
-                    await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(i)), Value = value, Lease = 7 }, cancellationToken: Stop);
+                    await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(i)), Value = value, Lease = 7 }, cancellationToken: Cancellation);
                 }
             }));
             using var watch = await Watch(server, fragment: false);
@@ -304,11 +304,11 @@ public sealed class LargeDeletionTests
 
                     Thread.Yield();
                 }
-            }, Stop);
+            }, Cancellation);
             _ = byLease
-                ? (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop)).Header
-                : (await server.Kv.DeleteRangeAsync(All, cancellationToken: Stop)).Header;
-            await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasBulkDeletions), Generous, Stop);
+                ? (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Cancellation)).Header
+                : (await server.Kv.DeleteRangeAsync(All, cancellationToken: Cancellation)).Header;
+            await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasBulkDeletions), Generous, Cancellation);
             Assert.Equal(Keys, (await ReadAll(watch, Keys)).Sum(response => response.Events.Count));
             await done.CancelAsync();
             await sampling;

@@ -9,26 +9,26 @@ public sealed class RangeActivationTests
 {
     private static readonly ByteString Key = ByteString.CopyFromUtf8("key");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Each_write_is_made_once_while_the_grain_is_deactivated_again_and_again()
     {
         const int Rounds = 100;
         const int Writers = 8;
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         var grain = server.Writer().AsReference<IGrainManagementExtension>();
         for (var round = 0; round < Rounds; round++)
         {
             // Some puts arrive before the deactivation, some during it, and the last one after it.
             var puts = Enumerable.Range(1, Writers - 1).Select(_ => Put()).ToList();
-            await grain.DeactivateOnIdle(Stop);
-            await Task.WhenAll([.. puts, Put()]).WaitAsync(Generous, Stop);
+            await grain.DeactivateOnIdle(Cancellation);
+            await Task.WhenAll([.. puts, Put()]).WaitAsync(Generous, Cancellation);
         }
 
-        var read = await server.Kv.RangeAsync(new RangeRequest { Key = Key }, cancellationToken: Stop);
+        var read = await server.Kv.RangeAsync(new RangeRequest { Key = Key }, cancellationToken: Cancellation);
         Assert.Equal(Rounds * Writers, read.Kvs[0].Version);
 
-        Task Put() => server.Kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Stop).ResponseAsync;
+        Task Put() => server.Kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Cancellation).ResponseAsync;
     }
 }

@@ -16,7 +16,7 @@ namespace Granary.Server.Tests.KeyRanges;
 /// <summary>No code may assume a single range: with several ranges, responses are the same.</summary>
 public sealed class RangesTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(false)]
@@ -47,19 +47,19 @@ public sealed class RangesTests
         string[] accounts = ["a", "b", "c"];
         foreach (var account in accounts)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Bytes(account), Value = Bytes("100") }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes(account), Value = Bytes("100") }, cancellationToken: Cancellation);
         }
 
         var seed = Seeds.Next();
-        using var done = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var done = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var reader = Task.Run(async () =>
         {
             while (!done.IsCancellationRequested)
             {
-                var all = await server.Kv.RangeAsync(new RangeRequest { Key = Bytes("a"), RangeEnd = Bytes("d") }, cancellationToken: Stop);
+                var all = await server.Kv.RangeAsync(new RangeRequest { Key = Bytes("a"), RangeEnd = Bytes("d") }, cancellationToken: Cancellation);
                 Assert.Equal(300, all.Kvs.Sum(pair => int.Parse(pair.Value.ToStringUtf8(), System.Globalization.CultureInfo.InvariantCulture)));
             }
-        }, Stop);
+        }, Cancellation);
         await Task.WhenAll(Enumerable.Range(0, 8).Select(i => Transfers(server, accounts, new Random(seed + i), 50)));
         await done.CancelAsync();
         await reader;
@@ -76,23 +76,23 @@ public sealed class RangesTests
         {
             for (var i = 0; i < 300; i++)
             {
-                await client.PutAsync($"{(char)('a' + writer)}/counter", "v", cancellationToken: Stop);
+                await client.PutAsync($"{(char)('a' + writer)}/counter", "v", cancellationToken: Cancellation);
             }
 
-            Assert.Equal(300, (await client.GetAsync($"{(char)('a' + writer)}/counter", cancellationToken: Stop))!.Version);
+            Assert.Equal(300, (await client.GetAsync($"{(char)('a' + writer)}/counter", cancellationToken: Cancellation))!.Version);
         });
         await Task.WhenAll([.. puts, DeleteMany(byLease: true), DeleteMany(byLease: false)]);
         await AssertSettled(server, withChurn: true);
 
         async Task DeleteMany(bool byLease)
         {
-            var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Stop)).ID;
+            var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
             var (start, end) = (Bytes($"c/{byLease}/"), Bytes($"c/{byLease}0"));
             await Keyspaces.Fill(server.Kv, start.ToStringUtf8(), 3000, lease: lease);
             await (byLease
-                ? leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Stop).ResponseAsync
-                : (Task)server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = start, RangeEnd = end }, cancellationToken: Stop).ResponseAsync);
-            Assert.Equal(0, (await server.Kv.RangeAsync(new RangeRequest { Key = start, RangeEnd = end, CountOnly = true }, cancellationToken: Stop)).Count);
+                ? leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Cancellation).ResponseAsync
+                : (Task)server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = start, RangeEnd = end }, cancellationToken: Cancellation).ResponseAsync);
+            Assert.Equal(0, (await server.Kv.RangeAsync(new RangeRequest { Key = start, RangeEnd = end, CountOnly = true }, cancellationToken: Cancellation)).Count);
         }
     }
 
@@ -101,29 +101,29 @@ public sealed class RangesTests
     {
         await using var server = await Start(withChurn: false);
         using var client = new Client.GranaryClient(server.Address);
-        await client.Administration.Keyspace.SplitRangeAsync("m", Stop);
-        var response = await server.Writer(range: 1).Put(new PutRequest { Key = Bytes("z") }, Mvcc.Auth.Caller.Server, Stop);
-        Assert.Equal(response.Header.Revision, (await client.GetAsync("z", cancellationToken: Stop))!.ModRevision);
+        await client.Administration.Keyspace.SplitRangeAsync("m", Cancellation);
+        var response = await server.Writer(range: 1).Put(new PutRequest { Key = Bytes("z") }, Mvcc.Auth.Caller.Server, Cancellation);
+        Assert.Equal(response.Header.Revision, (await client.GetAsync("z", cancellationToken: Cancellation))!.ModRevision);
     }
 
     [Fact]
     public async Task A_large_range_splits_at_a_slash_and_only_that_boundary_is_merged_once_the_data_is_gone()
     {
         await using var server = await InProcessServer.Start(
-            Stop, options => options with { InitialRangeSplits = ["x"], Balancing = new() { SplitBytes = 300_000, MergeDelay = TimeSpan.FromSeconds(1) } });
+            Cancellation, options => options with { InitialRangeSplits = ["x"], Balancing = new() { SplitBytes = 300_000, MergeDelay = TimeSpan.FromSeconds(1) } });
         using var client = new Client.GranaryClient(server.Address);
-        await client.PutAsync("/a/1", new byte[100_000], cancellationToken: Stop);
-        await client.PutAsync("/a/2", new byte[100_000], cancellationToken: Stop);
-        await client.PutAsync("/b/1", new byte[150_000], cancellationToken: Stop);
+        await client.PutAsync("/a/1", new byte[100_000], cancellationToken: Cancellation);
+        await client.PutAsync("/a/2", new byte[100_000], cancellationToken: Cancellation);
+        await client.PutAsync("/b/1", new byte[150_000], cancellationToken: Cancellation);
         await WaitForStarts(",/b/,x");
-        await client.DeleteAsync(Client.KeyRange.All, cancellationToken: Stop);
+        await client.DeleteAsync(Client.KeyRange.All, cancellationToken: Cancellation);
         await WaitForStarts(",x");
 
         Task WaitForStarts(string starts) => Eventually.Holds(
             $"the ranges start at {starts}",
-            async () => string.Join(',', (await client.Administration.Keyspace.ListRangesAsync(Stop)).Ranges.Select(range => range.Start.ToStringUtf8())) == starts,
+            async () => string.Join(',', (await client.Administration.Keyspace.ListRangesAsync(Cancellation)).Ranges.Select(range => range.Start.ToStringUtf8())) == starts,
             TimeSpan.FromMinutes(2),
-            Stop);
+            Cancellation);
     }
 
     [Fact]
@@ -152,15 +152,15 @@ public sealed class RangesTests
             while (!done.IsCancellationRequested)
             {
                 await (client < 8
-                    ? server.Kv.TxnAsync(expensive, cancellationToken: Stop).ResponseAsync
-                    : (Task)server.Kv.PutAsync(new PutRequest { Key = Bytes("light/1") }, cancellationToken: Stop).ResponseAsync);
+                    ? server.Kv.TxnAsync(expensive, cancellationToken: Cancellation).ResponseAsync
+                    : (Task)server.Kv.PutAsync(new PutRequest { Key = Bytes("light/1") }, cancellationToken: Cancellation).ResponseAsync);
             }
         }));
         await Eventually.Holds(
             "both ranges have writes",
-            async () => await client.Administration.Keyspace.ListRangesAsync(Stop) is { Ranges: [{ Keys: 301, WritesPerSecond: > 0 }, { Keys: 1, WritesPerSecond: > 0, ReadsPerSecond: 0, Pinned: false }] },
+            async () => await client.Administration.Keyspace.ListRangesAsync(Cancellation) is { Ranges: [{ Keys: 301, WritesPerSecond: > 0 }, { Keys: 1, WritesPerSecond: > 0, ReadsPerSecond: 0, Pinned: false }] },
             TimeSpan.FromMinutes(2),
-            Stop);
+            Cancellation);
         await done.CancelAsync();
         await load;
     }
@@ -198,12 +198,12 @@ public sealed class RangesTests
     }
 
     private static Task<InProcessServer> Start(bool withChurn, params string[] splits) => InProcessServer.Start(
-        Stop, options => options with { InitialRangeSplits = splits, Balancing = new() { ChurnInterval = TimeSpan.FromMilliseconds(withChurn ? 1 : 0) } });
+        Cancellation, options => options with { InitialRangeSplits = splits, Balancing = new() { ChurnInterval = TimeSpan.FromMilliseconds(withChurn ? 1 : 0) } });
 
     private static async Task AssertSettled(InProcessServer server, bool withChurn)
     {
         Assert.Equal(withChurn, server.Replica.State.Ranges!.Version > 1);
-        await Eventually.Holds("no latch is left", () => Task.FromResult(server.Latches.Count == 0), TimeSpan.FromMinutes(1), Stop);
+        await Eventually.Holds("no latch is left", () => Task.FromResult(server.Latches.Count == 0), TimeSpan.FromMinutes(1), Cancellation);
     }
 
     private static async Task Transfers(InProcessServer server, string[] accounts, Random random, int count)
@@ -217,10 +217,10 @@ public sealed class RangesTests
                 continue;
             }
 
-            var source = (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes(from) }, cancellationToken: Stop)).Kvs[0];
-            var target = (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes(to) }, cancellationToken: Stop)).Kvs[0];
+            var source = (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes(from) }, cancellationToken: Cancellation)).Kvs[0];
+            var target = (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes(to) }, cancellationToken: Cancellation)).Kvs[0];
             var txn = new TxnRequest { Compare = { Unchanged(source), Unchanged(target) }, Success = { Changed(source, -1), Changed(target, 1) } };
-            made += (await server.Kv.TxnAsync(txn, cancellationToken: Stop)).Succeeded ? 1 : 0;
+            made += (await server.Kv.TxnAsync(txn, cancellationToken: Cancellation)).Succeeded ? 1 : 0;
         }
     }
 
@@ -246,12 +246,12 @@ public sealed class RangesTests
         {
             IMessage answer = request switch
             {
-                PutRequest put => await server.Kv.PutAsync(put, cancellationToken: Stop),
-                DeleteRangeRequest delete => await server.Kv.DeleteRangeAsync(delete, cancellationToken: Stop),
-                TxnRequest txn => await server.Kv.TxnAsync(txn, cancellationToken: Stop),
-                LeaseGrantRequest grant => await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(grant, cancellationToken: Stop),
-                LeaseRevokeRequest revoke => await new Lease.LeaseClient(server.Channel).LeaseRevokeAsync(revoke, cancellationToken: Stop),
-                _ => await server.Kv.RangeAsync((RangeRequest)request, cancellationToken: Stop),
+                PutRequest put => await server.Kv.PutAsync(put, cancellationToken: Cancellation),
+                DeleteRangeRequest delete => await server.Kv.DeleteRangeAsync(delete, cancellationToken: Cancellation),
+                TxnRequest txn => await server.Kv.TxnAsync(txn, cancellationToken: Cancellation),
+                LeaseGrantRequest grant => await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(grant, cancellationToken: Cancellation),
+                LeaseRevokeRequest revoke => await new Lease.LeaseClient(server.Channel).LeaseRevokeAsync(revoke, cancellationToken: Cancellation),
+                _ => await server.Kv.RangeAsync((RangeRequest)request, cancellationToken: Cancellation),
             };
             var header = (ResponseHeader)answer.Descriptor.FindFieldByName("header").Accessor.GetValue(answer);
             (header.ClusterId, header.MemberId, header.RaftTerm) = (0, 0, 0);

@@ -9,7 +9,7 @@ namespace Granary.Server.Tests.Lifecycle;
 /// <summary>A server whose heap is exhausted says so and exits.</summary>
 public sealed class OutOfMemoryTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
@@ -17,18 +17,18 @@ public sealed class OutOfMemoryTests
     {
         await using var server = TestSupport.Server.NotStarted(Product.Granary, "--engine=memory", "--log-format=json");
         server.Variables["DOTNET_GCHeapHardLimit"] = $"{128 << 20:x}";
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         var (kv, value) = (new KV.KVClient(server.Channel), ByteString.CopyFrom(new byte[500_000]));
         await Assert.ThrowsAsync<Grpc.Core.RpcException>(async () =>
         {
             for (var i = 0; i < 1000; i++)
             {
                 var put = new PutRequest { Key = Bytes($"{i}"), Value = value };
-                await kv.PutAsync(put, deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
+                await kv.PutAsync(put, deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
             }
         });
 
-        Assert.Equal(ServerFailedException.ExitCode, await server.Ended("its heap was exhausted", Stop));
+        Assert.Equal(ServerFailedException.ExitCode, await server.Ended("its heap was exhausted", Cancellation));
         var line = server.Log.Split('\n').First(static line => line.Contains("exiting: out of memory", StringComparison.Ordinal));
         Assert.Contains("limit of 128 MiB", JsonElement.Parse(line).GetProperty("Message").GetString(), StringComparison.Ordinal);
     }

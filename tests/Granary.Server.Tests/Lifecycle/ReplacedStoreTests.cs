@@ -14,17 +14,17 @@ public sealed class ReplacedStoreTests
 {
     private const long QuotaBytes = 20 << 20;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task The_replaced_copy_is_reclaimed_and_does_not_count_toward_the_quota()
     {
         await using var server = await InProcessServer.Start(
-            Stop, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = QuotaBytes });
+            Cancellation, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = QuotaBytes });
         for (var i = 0; i < 12; i++)
         {
             var value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(1 << 20));
-            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = value }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = value }, cancellationToken: Cancellation);
         }
 
         var replica = server.Replica;
@@ -38,7 +38,7 @@ public sealed class ReplacedStoreTests
             Assert.True(Admits(1));
         });
 
-        await Eventually.Holds("the quota applies again", () => Task.FromResult(!Admits(QuotaBytes / 2)), TimeSpan.FromSeconds(60), Stop);
+        await Eventually.Holds("the quota applies again", () => Task.FromResult(!Admits(QuotaBytes / 2)), TimeSpan.FromSeconds(60), Cancellation);
         Assert.True(Admits(1));
 
         // A new instance measures the store immediately.

@@ -6,7 +6,7 @@ namespace Granary.Server.Tests.Lifecycle;
 [Trait(Tier.Name, Tier.Native)]
 public sealed class StartFailureTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData("ulimit -n 40", "files may be open")]
@@ -34,14 +34,14 @@ public sealed class StartFailureTests
     [Fact]
     public async Task An_address_that_is_in_use()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory");
         await MustRefuse("true", [$"--listen-client-urls={server.Address}", "--data-dir=data"], "cannot listen on ");
     }
 
     [Fact]
     public async Task A_directory_that_another_server_uses()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
         await MustRefuse("true", [$"--data-dir={server.DataDirectory}"], server.DataDirectory);
     }
 
@@ -65,7 +65,7 @@ public sealed class StartFailureTests
             string[] advertised = flags.Any(static flag => flag.StartsWith("--config", StringComparison.Ordinal)) ? [] : [$"--advertise-client-urls={address}"];
             var ended = await Tool.End(
                 Tool.Start("bash", ["-c", $"cd {home} && {before} && timeout 60 \"$@\"", "bash", GranaryProgram.UnderTest, "serve", .. flags, .. own, .. advertised]),
-                Stop);
+                Cancellation);
             Assert.True(ended.ExitCode == 1, $"exit code {ended.ExitCode}: {ended.All}");
             Assert.Equal("", ended.Output);
             var lines = ended.Error.TrimEnd().Split('\n').Where(static line => line.StartsWith("granary: ", StringComparison.Ordinal) || line.StartsWith("   at ", StringComparison.Ordinal)).ToList();

@@ -6,7 +6,7 @@ namespace Granary.Server.Tests.Lifecycle;
 /// <summary>A termination signal can arrive at any time.</summary>
 public sealed class TerminationTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Signals.Interrupt)]
@@ -19,9 +19,9 @@ public sealed class TerminationTests
             var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
             var data = Path.Combine(directory.FullName, "data");
             using var serve = Tool.StartGranary("serve", "--data-dir", data, "--listen-client-urls", address, "--advertise-client-urls", address);
-            await Eventually.Holds("it has begun", () => Task.FromResult(serve.HasExited || Directory.Exists(data)), Generous, Stop);
+            await Eventually.Holds("it has begun", () => Task.FromResult(serve.HasExited || Directory.Exists(data)), Generous, Cancellation);
             Signals.Send(serve, signal);
-            var end = await Tool.End(serve, Stop);
+            var end = await Tool.End(serve, Cancellation);
             Assert.True(end.ExitCode == 0 && !end.All.Contains("Exception", StringComparison.Ordinal), $"{end}");
         }
         finally

@@ -9,7 +9,7 @@ public sealed class UnknownUserTests
 {
     private static readonly string[] Launcher = ["unshare", "--user", "--map-user=54321", "env", "--unset=HOME"];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_server_and_a_command_use_tls()
@@ -20,10 +20,10 @@ public sealed class UnknownUserTests
         var url = $"https://127.0.0.1:{LoopbackPorts.Take()}";
         Array.ForEach([$"--listen-client-urls={url}", $"--cert-file={certificate}", $"--key-file={key}"], server.Flags.Add);
         server.Launcher = Launcher;
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
 
         string[] command = [.. Launcher, GranaryProgram.UnderTest, "top", "--endpoints", url, "--cacert", authority.CertificateFile];
-        var run = await Tool.End(Tool.Start(command[0], command[1..]), Stop);
+        var run = await Tool.End(Tool.Start(command[0], command[1..]), Cancellation);
         Assert.True(run.ExitCode == 0, run.All);
     }
 
@@ -42,7 +42,7 @@ public sealed class UnknownUserTests
             member.Flags.Add("--election-timeout=5000");
         }
 
-        await Task.WhenAll(first.StartAgain(Stop), second.StartAgain(Stop));
-        Assert.Equal("OK\n", (await Tool.Etcdctl(second, Stop, "put", "a", "1")).Output);
+        await Task.WhenAll(first.StartAgain(Cancellation), second.StartAgain(Cancellation));
+        Assert.Equal("OK\n", (await Tool.Etcdctl(second, Cancellation, "put", "a", "1")).Output);
     }
 }

@@ -11,21 +11,21 @@ namespace Granary.Server.Tests.Lifecycle;
 /// <summary>A single server that holds an upgrade refuses what would change its formats, and says why.</summary>
 public sealed class UpgradeHoldTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_held_server_shows_the_hold_and_refuses_a_limit_and_a_second_member()
     {
         await using var server = await InProcessServer.Start(
-            Stop, static options => options with { Engine = Engine.Embedded, HoldsUpgrade = true });
+            Cancellation, static options => options with { Engine = Engine.Embedded, HoldsUpgrade = true });
         var limit = new LimitSetRequest { Limit = new Limit { Prefix = ByteString.CopyFromUtf8("a"), MaxKeys = 1 } };
         var member = new MemberAddRequest { PeerURLs = { $"http://127.0.0.1:{LoopbackPorts.Take()}" } };
 
-        await AssertHeld(new KeyspaceAdmin.KeyspaceAdminClient(server.Channel).LimitSetAsync(limit, cancellationToken: Stop));
-        await AssertHeld(new Protos.Cluster.ClusterClient(server.Channel).MemberAddAsync(member, cancellationToken: Stop));
+        await AssertHeld(new KeyspaceAdmin.KeyspaceAdminClient(server.Channel).LimitSetAsync(limit, cancellationToken: Cancellation));
+        await AssertHeld(new Protos.Cluster.ClusterClient(server.Channel).MemberAddAsync(member, cancellationToken: Cancellation));
 
         Assert.Equal(StoreFormat.Current, server.Replica.State.Format);
-        var status = await Tool.Granary(Stop, "status", "--endpoint", server.Address);
+        var status = await Tool.Granary(Cancellation, "status", "--endpoint", server.Address);
         Assert.Equal(0, status.ExitCode);
         Assert.Contains("held by --hold-upgrade", status.Output, StringComparison.Ordinal);
     }

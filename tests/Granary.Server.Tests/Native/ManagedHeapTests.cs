@@ -6,7 +6,7 @@ namespace Granary.Server.Tests.Native;
 [Trait(Tier.Name, Tier.Native)]
 public sealed class ManagedHeapTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task The_environment_sets_the_budget() => Assert.Contains($"budget is {32 << 20} bytes", await LogOfStart("2000000"), StringComparison.Ordinal);
@@ -27,8 +27,8 @@ public sealed class ManagedHeapTests
             server.Variables["DOTNET_GCgen0size"] = gen0Size;
         }
 
-        await server.StartAgain(Stop);
-        await Eventually.Holds("the start is logged", () => Task.FromResult(server.Log.Contains("ready to serve", StringComparison.Ordinal)), TimeSpan.FromSeconds(60), Stop);
+        await server.StartAgain(Cancellation);
+        await Eventually.Holds("the start is logged", () => Task.FromResult(server.Log.Contains("ready to serve", StringComparison.Ordinal)), TimeSpan.FromSeconds(60), Cancellation);
         return server.Log;
     }
 }

@@ -13,7 +13,7 @@ public sealed class JsonOutputTests : IDisposable
 
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-json-").FullName;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
@@ -25,7 +25,7 @@ public sealed class JsonOutputTests : IDisposable
     [InlineData("--log-format json --config-file /nowhere/granary.yml", 1, "cannot read the configuration file /nowhere/granary.yml")]
     public async Task A_bad_flag_is_reported_in_JSON(string flags, int exitCode, string words)
     {
-        var run = await Tool.End(Tool.StartGranary(flags.Split(' ')), Stop);
+        var run = await Tool.End(Tool.StartGranary(flags.Split(' ')), Cancellation);
         Assert.Equal(exitCode, run.ExitCode);
         AssertSaid("Critical", words, run);
     }
@@ -36,8 +36,8 @@ public sealed class JsonOutputTests : IDisposable
     public async Task A_bad_setting_in_a_file_that_selects_JSON_is_reported_in_JSON(string yaml, string words)
     {
         var file = Path.Combine(_directory, "granary.yml");
-        await File.WriteAllTextAsync(file, yaml, Stop);
-        AssertSaid("Critical", words, await Tool.End(Tool.StartGranary([("ETCD_CONFIG_FILE", file)], []), Stop));
+        await File.WriteAllTextAsync(file, yaml, Cancellation);
+        AssertSaid("Critical", words, await Tool.End(Tool.StartGranary([("ETCD_CONFIG_FILE", file)], []), Cancellation));
     }
 
     [Theory]
@@ -45,7 +45,7 @@ public sealed class JsonOutputTests : IDisposable
     [InlineData("--config-file=granary.yml", "cannot read the configuration file")]
     public async Task Errors_are_plain_text_by_default(string flag, string words)
     {
-        var run = await Tool.End(Tool.StartGranary(flag), Stop);
+        var run = await Tool.End(Tool.StartGranary(flag), Cancellation);
         Assert.StartsWith("granary: ", run.Error, StringComparison.Ordinal);
         Assert.Contains(words, run.Error, StringComparison.Ordinal);
     }
@@ -56,7 +56,7 @@ public sealed class JsonOutputTests : IDisposable
         using var server = Tool.StartGranary([("ETCD_LOG_FORMAT", "json"), ("ETCD_NONSENSE", "1")], Flags("--snapshot-count=5"));
         var said = await UntilReady(server);
         Signals.Send(server, Signals.Terminate);
-        var run = await Tool.End(server, Stop);
+        var run = await Tool.End(server, Cancellation);
         run = run with { Error = said + run.Error };
         Assert.Equal(0, run.ExitCode);
         AssertSaid("Warning", "--snapshot-count has no meaning here", run);
@@ -73,12 +73,12 @@ public sealed class JsonOutputTests : IDisposable
         occupant.Start();
         var url = $"http://{occupant.LocalEndpoint}";
         var run = await Tool.End(
-            Tool.StartGranary("--engine=memory", "--log-format=json", "--listen-client-urls", url, "--advertise-client-urls", url), Stop);
+            Tool.StartGranary("--engine=memory", "--log-format=json", "--listen-client-urls", url, "--advertise-client-urls", url), Cancellation);
         Assert.Equal(1, run.ExitCode);
         AssertSaid("Critical", $"cannot listen on {url}", run);
 
-        await File.WriteAllTextAsync(Path.Combine(_directory, "stranger"), "", Stop);
-        AssertSaid("Critical", "stranger in it is of something else", await Tool.End(Tool.StartGranary("--log-format=json", "--data-dir", _directory), Stop));
+        await File.WriteAllTextAsync(Path.Combine(_directory, "stranger"), "", Cancellation);
+        AssertSaid("Critical", "stranger in it is of something else", await Tool.End(Tool.StartGranary("--log-format=json", "--data-dir", _directory), Cancellation));
     }
 
     [Theory]
@@ -90,8 +90,8 @@ public sealed class JsonOutputTests : IDisposable
         var file = Path.Combine(_directory, "crash");
         using var server = Crash.At(file, Flags($"--log-format={format}"));
         var said = await UntilReady(server);
-        await File.WriteAllTextAsync(file, "", Stop);
-        var run = await Tool.End(server, Stop);
+        await File.WriteAllTextAsync(file, "", Cancellation);
+        var run = await Tool.End(server, Cancellation);
         Assert.Equal(Aborted, run.ExitCode);
         if (format == "text")
         {
@@ -115,7 +115,7 @@ public sealed class JsonOutputTests : IDisposable
         var said = "";
         while (!said.Contains("ready to serve client requests", StringComparison.Ordinal))
         {
-            said += await server.StandardError.ReadLineAsync(Stop) is { } line ? line + '\n' : throw new InvalidOperationException($"It has ended:\n{said}");
+            said += await server.StandardError.ReadLineAsync(Cancellation) is { } line ? line + '\n' : throw new InvalidOperationException($"It has ended:\n{said}");
         }
 
         return said;

@@ -8,22 +8,22 @@ namespace Granary.Server.Tests.Observability;
 [Trait(Tier.Name, Tier.Native)]
 public sealed class LogContentTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Slow_requests_are_logged_at_a_limited_rate()
     {
         await using var server = await TestSupport.Server.Start(
-            Product.Granary, Stop, "--warning-apply-duration=1ns", "--experimental-warning-unary-request-duration=1ns");
+            Product.Granary, Cancellation, "--warning-apply-duration=1ns", "--experimental-warning-unary-request-duration=1ns");
         await Eventually.Holds(
             "messages are suppressed",
             async () =>
             {
-                await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Stop);
+                await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation);
                 return server.Log.Contains("similar messages were suppressed", StringComparison.Ordinal);
             },
             Generous,
-            Stop);
+            Cancellation);
         Assert.Contains("apply request took too long", server.Log, StringComparison.Ordinal);
         Assert.Contains("request took too long: /etcdserverpb.KV/Put from 127.0.0.1:", server.Log, StringComparison.Ordinal);
     }
@@ -32,14 +32,14 @@ public sealed class LogContentTests
     public async Task The_debug_level_raises_no_false_alarm()
     {
         await using var server = await TestSupport.Server.Start(
-            Product.Granary, Stop, "--log-level=debug", "--warning-apply-duration=1m", "--warning-unary-request-duration=1m");
-        using (var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop))
+            Product.Granary, Cancellation, "--log-level=debug", "--warning-apply-duration=1m", "--warning-unary-request-duration=1m");
+        using (var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation))
         {
-            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } }, Stop);
-            Assert.True(await watch.ResponseStream.MoveNext(Stop));
+            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } }, Cancellation);
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         }
 
-        await server.Stop(Stop);
+        await server.Stop(Cancellation);
         Assert.Contains("Orleans", server.Log, StringComparison.Ordinal);
         Assert.DoesNotMatch(" (warn|fail|crit): |Exception:", server.Log);
     }
@@ -47,12 +47,12 @@ public sealed class LogContentTests
     [Fact]
     public async Task Alarms_are_a_gauge_by_member_and_type()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
         foreach (var (action, value) in new[] { (AlarmRequest.Types.AlarmAction.Activate, 1), (AlarmRequest.Types.AlarmAction.Deactivate, 0) })
         {
-            await new Maintenance.MaintenanceClient(server.Channel).AlarmAsync(new AlarmRequest { Action = action, Alarm = AlarmType.Nospace, MemberID = 0xab }, cancellationToken: Stop);
+            await new Maintenance.MaintenanceClient(server.Channel).AlarmAsync(new AlarmRequest { Action = action, Alarm = AlarmType.Nospace, MemberID = 0xab }, cancellationToken: Cancellation);
             var sample = $"etcd_debugging_server_alarms{{alarm_type=\"NOSPACE\",server_id=\"ab\"}} {value}";
-            await Eventually.Holds(sample, async () => (await PlainHttp.Get($"{server.Address}/metrics", Stop)).Contains(sample, StringComparison.Ordinal), Generous, Stop);
+            await Eventually.Holds(sample, async () => (await PlainHttp.Get($"{server.Address}/metrics", Cancellation)).Contains(sample, StringComparison.Ordinal), Generous, Cancellation);
         }
     }
 }

@@ -10,13 +10,13 @@ namespace Granary.Server.Tests.Observability;
 /// <summary>docs/reference/metrics.md describes exactly the metrics that the server exports under Granary's and etcd's names.</summary>
 public sealed partial class MetricReferenceTests
 {
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task The_reference_has_a_row_for_every_metric_and_names_no_other()
     {
         var exported = await ExportedNames();
-        var page = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, "docs", "reference", "metrics.md"), Stop);
+        var page = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, "docs", "reference", "metrics.md"), Cancellation);
         var described = page.Where(static line => line.StartsWith('|')).SelectMany(static row => Names(row.Split('|')[1]));
         var missing = exported.Except(described).Order(StringComparer.Ordinal).ToList();
         var unknown = page.SelectMany(Names).Except(exported).ToList();
@@ -30,7 +30,7 @@ public sealed partial class MetricReferenceTests
     private static async Task<List<string>> ExportedNames()
     {
         // The Raft engine has every metric of the other engines, those of the network between members, and its own.
-        await using var server = await InProcessServer.Start(Stop, options => options with
+        await using var server = await InProcessServer.Start(Cancellation, options => options with
         {
             Engine = Engine.Raft,
             ListenPeerUrls = [ListenUrl.Parse($"http://127.0.0.1:{LoopbackPorts.Take()}")],
@@ -42,7 +42,7 @@ public sealed partial class MetricReferenceTests
         var meters = server.Services.GetRequiredService<IMeterFactory>();
         var instruments = Instruments().FindAll(instrument => instrument.Meter.Scope == meters);
         instruments.ForEach(RecordZero);
-        var types = (await PlainHttp.Get($"{server.Address}/metrics", Stop)).Split('\n').Where(static line => line.StartsWith("# TYPE ", StringComparison.Ordinal));
+        var types = (await PlainHttp.Get($"{server.Address}/metrics", Cancellation)).Split('\n').Where(static line => line.StartsWith("# TYPE ", StringComparison.Ordinal));
         return [.. types.Concat(instruments.Where(static instrument => instrument.IsObservable).Select(static instrument => instrument.Name)).SelectMany(Names)];
     }
 

@@ -47,19 +47,19 @@ public sealed partial class MetricsTests
 
     private static readonly HttpClient Http = new();
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Every_metric_of_our_and_etcds_dashboards_and_alerts_is_exported()
     {
-        await using var server = await InProcessServer.Start(Stop, options => options with { ExtensiveMetrics = true });
+        await using var server = await InProcessServer.Start(Cancellation, options => options with { ExtensiveMetrics = true });
         var names = Names(await ScrapeAfterUse(server));
         Assert.Empty(AskedFor.Except(names));
 
         var telemetry = Path.Combine(Repository.Root, "silo-config", "telemetry");
         foreach (var file in (string[])[Path.Combine(telemetry, "grafana", "granary.json"), Path.Combine(telemetry, "alerts.yml")])
         {
-            var asked = Metric().Matches(await File.ReadAllTextAsync(file, Stop)).Select(match => match.Value).Distinct().ToList();
+            var asked = Metric().Matches(await File.ReadAllTextAsync(file, Cancellation)).Select(match => match.Value).Distinct().ToList();
             Assert.True(asked.Count > 10, $"{file} asks for nothing");
 
             // Only a cluster with a witness has these two. The Cluster suite reads them there.
@@ -70,9 +70,9 @@ public sealed partial class MetricsTests
     [Fact]
     public async Task The_durations_of_calls_have_the_buckets_of_etcd()
     {
-        await using var etcd = await TestSupport.Server.Start(Product.Etcd, Stop, "--metrics=extensive");
-        await using var server = await InProcessServer.Start(Stop, options => options with { ExtensiveMetrics = true });
-        var expected = Bounds(await Http.GetStringAsync(etcd.Address + "/metrics", Stop));
+        await using var etcd = await TestSupport.Server.Start(Product.Etcd, Cancellation, "--metrics=extensive");
+        await using var server = await InProcessServer.Start(Cancellation, options => options with { ExtensiveMetrics = true });
+        var expected = Bounds(await Http.GetStringAsync(etcd.Address + "/metrics", Cancellation));
 
         Assert.NotEmpty(expected);
         Assert.Equal(expected, Bounds(await ScrapeAfterUse(server)));
@@ -87,7 +87,7 @@ public sealed partial class MetricsTests
     [Fact]
     public async Task Promtool_accepts_our_metric_names()
     {
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         var run = await Promtool(await ScrapeAfterUse(server), "check", "metrics");
 
         // Exit code 3 means that the page parsed but has names that the linter dislikes. Those names come from other projects.
@@ -105,17 +105,17 @@ public sealed partial class MetricsTests
     [InlineData("application/openmetrics-text", true)]
     public async Task Each_line_of_the_page_has_the_form_that_etcds_have(string form, bool isPacked)
     {
-        await using var server = await InProcessServer.Start(Stop, options => options with { ExtensiveMetrics = true });
+        await using var server = await InProcessServer.Start(Cancellation, options => options with { ExtensiveMetrics = true });
         var plain = await ScrapeAfterUse(server);
         using var client = new HttpClient(new SocketsHttpHandler { AutomaticDecompression = DecompressionMethods.None });
         using var request = new HttpRequestMessage(HttpMethod.Get, $"http://{server.Channel.Target}/metrics");
         request.Headers.TryAddWithoutValidation("Accept", form);
         request.Headers.TryAddWithoutValidation("Accept-Encoding", isPacked ? "gzip" : "identity");
-        using var response = await client.SendAsync(request, Stop);
+        using var response = await client.SendAsync(request, Cancellation);
         Assert.Equal(form, response.Content.Headers.ContentType?.MediaType);
         Assert.Equal(isPacked ? ["gzip"] : [], response.Content.Headers.ContentEncoding);
-        var body = await response.Content.ReadAsStreamAsync(Stop);
-        var text = await new StreamReader(isPacked ? new GZipStream(body, CompressionMode.Decompress) : body).ReadToEndAsync(Stop);
+        var body = await response.Content.ReadAsStreamAsync(Cancellation);
+        var text = await new StreamReader(isPacked ? new GZipStream(body, CompressionMode.Decompress) : body).ReadToEndAsync(Cancellation);
 
         Assert.EndsWith("\n", text, StringComparison.Ordinal);
         var lines = text.Split('\n')[..^1];
@@ -153,20 +153,20 @@ public sealed partial class MetricsTests
     public async Task The_store_takes_no_more_memory_than_it_is_given()
     {
         await using var server = await InProcessServer.Start(
-            Stop,
+            Cancellation,
             static all => all with { Engine = Engine.Embedded, StoreMemoryBytes = RocksStoreOptions.MinMemoryBytes, CacheGrowthBytes = 0 });
         var value = ByteString.CopyFrom(new byte[100_000]);
         for (var i = 0; i < 400; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = value }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = value }, cancellationToken: Cancellation);
         }
 
-        await server.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l"), Limit = 200 }, cancellationToken: Stop);
+        await server.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l"), Limit = 200 }, cancellationToken: Cancellation);
         await Eventually.Holds(
             "of the 40 MB in the store, no more than 12 MiB are in its memory",
-            async () => Figure(await Http.GetStringAsync(server.Address + "/metrics", Stop)) is > 0 and <= RocksStoreOptions.MinMemoryBytes,
+            async () => Figure(await Http.GetStringAsync(server.Address + "/metrics", Cancellation)) is > 0 and <= RocksStoreOptions.MinMemoryBytes,
             TimeSpan.FromSeconds(30),
-            Stop);
+            Cancellation);
 
         static double Figure(string page) => page.Split('\n')
             .Where(line => line.StartsWith("granary_store_memtable_bytes ", StringComparison.Ordinal) || line.StartsWith("granary_store_cache_bytes ", StringComparison.Ordinal))
@@ -206,7 +206,7 @@ public sealed partial class MetricsTests
                               summary: follower is 19995 records behind the leader.
                               description: Its linearizable reads are slow, and its serializable reads are stale. Check its CPU, its disk and the network to the leader.
                 """,
-                Stop);
+                Cancellation);
             var run = await Promtool("", "test", "rules", file);
             Assert.True(run.ExitCode == 0, run.All);
         }
@@ -219,7 +219,7 @@ public sealed partial class MetricsTests
     [Fact]
     public async Task Calls_are_counted_by_method_and_status()
     {
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         var text = await ScrapeAfterUse(server);
         Assert.Equal(3, Value(text, "grpc_server_handled_total", "grpc_method=\"Put\"", "grpc_code=\"OK\""));
         Assert.Equal(1, Value(text, "grpc_server_handled_total", "grpc_method=\"Range\"", "grpc_code=\"InvalidArgument\""));
@@ -233,10 +233,10 @@ public sealed partial class MetricsTests
     [Fact]
     public async Task Two_servers_in_one_process_export_only_their_own_measurements()
     {
-        await using var idle = await InProcessServer.Start(Stop);
-        await using var used = await InProcessServer.Start(Stop);
+        await using var idle = await InProcessServer.Start(Cancellation);
+        await using var used = await InProcessServer.Start(Cancellation);
         var ofUsed = await ScrapeAfterUse(used);
-        var ofIdle = await Http.GetStringAsync(idle.Address + "/metrics", Stop);
+        var ofIdle = await Http.GetStringAsync(idle.Address + "/metrics", Cancellation);
         foreach (var (name, value) in (ValueTuple<string, double>[])
             [
                 ("etcd_mvcc_put_total", 3), ("etcd_debugging_lease_granted_total", 2), ("etcd_debugging_mvcc_watcher_total", 1),
@@ -256,41 +256,41 @@ public sealed partial class MetricsTests
         var key = ByteString.CopyFromUtf8("k");
         for (var i = 0; i < 3; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = key, Value = key }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = key, Value = key }, cancellationToken: Cancellation);
         }
 
-        await server.Kv.RangeAsync(new RangeRequest { Key = key }, cancellationToken: Stop);
-        await server.Kv.TxnAsync(new TxnRequest { Success = { new RequestOp { RequestRange = new RangeRequest { Key = key } } } }, cancellationToken: Stop);
-        await Assert.ThrowsAsync<RpcException>(async () => await server.Kv.RangeAsync(new RangeRequest(), cancellationToken: Stop));
-        await server.Kv.CompactAsync(new CompactionRequest { Revision = 3, Physical = true }, cancellationToken: Stop);
+        await server.Kv.RangeAsync(new RangeRequest { Key = key }, cancellationToken: Cancellation);
+        await server.Kv.TxnAsync(new TxnRequest { Success = { new RequestOp { RequestRange = new RangeRequest { Key = key } } } }, cancellationToken: Cancellation);
+        await Assert.ThrowsAsync<RpcException>(async () => await server.Kv.RangeAsync(new RangeRequest(), cancellationToken: Cancellation));
+        await server.Kv.CompactAsync(new CompactionRequest { Revision = 3, Physical = true }, cancellationToken: Cancellation);
         var leases = new Lease.LeaseClient(server.Channel);
-        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 60 }, cancellationToken: Stop);
-        using (var alive = leases.LeaseKeepAlive(cancellationToken: Stop))
+        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 60 }, cancellationToken: Cancellation);
+        using (var alive = leases.LeaseKeepAlive(cancellationToken: Cancellation))
         {
-            await alive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 }, Stop);
-            await alive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 2 }, Stop);
+            await alive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 }, Cancellation);
+            await alive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 2 }, Cancellation);
             await alive.RequestStream.CompleteAsync();
-            while (await alive.ResponseStream.MoveNext(Stop))
+            while (await alive.ResponseStream.MoveNext(Cancellation))
             {
             }
         }
 
-        await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, cancellationToken: Stop);
-        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 3, TTL = 2 }, cancellationToken: Stop);
+        await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, cancellationToken: Cancellation);
+        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 3, TTL = 2 }, cancellationToken: Cancellation);
         await Eventually.Holds(
             "a lease has run out",
-            async () => (await leases.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Stop)).Leases.Count == 0,
+            async () => (await leases.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases.Count == 0,
             TimeSpan.FromSeconds(60),
-            Stop);
+            Cancellation);
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
-        await maintenance.HashKVAsync(new HashKVRequest(), cancellationToken: Stop);
-        await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Stop);
-        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key } }, Stop);
-        await watch.ResponseStream.MoveNext(Stop);
-        await Http.GetAsync($"http://{server.Channel.Target}/health", Stop);
-        await Http.GetAsync($"http://{server.Channel.Target}/readyz", Stop);
-        return await Http.GetStringAsync($"http://{server.Channel.Target}/metrics", Stop);
+        await maintenance.HashKVAsync(new HashKVRequest(), cancellationToken: Cancellation);
+        await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Cancellation);
+        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key } }, Cancellation);
+        await watch.ResponseStream.MoveNext(Cancellation);
+        await Http.GetAsync($"http://{server.Channel.Target}/health", Cancellation);
+        await Http.GetAsync($"http://{server.Channel.Target}/readyz", Cancellation);
+        return await Http.GetStringAsync($"http://{server.Channel.Target}/metrics", Cancellation);
     }
 
     private static HashSet<string> Names(string text) =>
@@ -302,7 +302,7 @@ public sealed partial class MetricsTests
         .Single();
 
     private static async Task<Tool> Promtool(string input, params string[] arguments) =>
-        await Tool.End(Tool.Start(await Repository.Tool("get-promtool", Stop), arguments), Stop, input);
+        await Tool.End(Tool.Start(await Repository.Tool("get-promtool", Cancellation), arguments), Cancellation, input);
 
     [GeneratedRegex(@"\A# (HELP|TYPE|UNIT) [a-zA-Z_][a-zA-Z0-9_]* .+\z|\A# EOF\z")]
     private static partial Regex Comment();

@@ -18,7 +18,7 @@ public sealed class SpanContentTests
     private static readonly ByteString Key = ByteString.CopyFromUtf8("private key");
     private static readonly ByteString Value = ByteString.CopyFromUtf8("private value");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(false)]
@@ -28,11 +28,11 @@ public sealed class SpanContentTests
         await using var receiver = await Start();
         await using var server = await receiver.StartServer(includesKeys: includesKeys);
         var (trace, put) = (ActivityTraceId.CreateRandom(), new PutRequest { Key = Key, Value = Value, Lease = 0x1f });
-        await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = put.Lease, TTL = 600 }, cancellationToken: Stop);
-        await server.Kv.PutAsync(put, Sampled(trace), cancellationToken: Stop);
+        await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = put.Lease, TTL = 600 }, cancellationToken: Cancellation);
+        await server.Kv.PutAsync(put, Sampled(trace), cancellationToken: Cancellation);
         var compare = new Compare { Key = Key, Target = Compare.Types.CompareTarget.Value, Result = Compare.Types.CompareResult.NotEqual, Value = Value };
-        await server.Kv.TxnAsync(new TxnRequest { Compare = { compare } }, Sampled(trace), cancellationToken: Stop);
-        await server.Kv.RangeAsync(new RangeRequest { Key = Key }, Sampled(trace), cancellationToken: Stop);
+        await server.Kv.TxnAsync(new TxnRequest { Compare = { compare } }, Sampled(trace), cancellationToken: Cancellation);
+        await server.Kv.RangeAsync(new RangeRequest { Key = Key }, Sampled(trace), cancellationToken: Cancellation);
 
         AssertTags(
             await receiver.Await(trace, Put),
@@ -61,14 +61,14 @@ public sealed class SpanContentTests
         await using var receiver = await Start();
         await using var server = await receiver.StartServer(samplesPerMillion: 1_000_000, includesKeys: true);
         var (auth, trace) = (new Auth.AuthClient(server.Channel), ActivityTraceId.CreateRandom());
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "private password" }, cancellationToken: Stop);
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "guest", Password = "private password" }, cancellationToken: Stop);
-        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Stop);
-        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
-        var token = (await auth.AuthenticateAsync(new AuthenticateRequest { Name = "guest", Password = "private password" }, cancellationToken: Stop)).Token;
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "private password" }, cancellationToken: Cancellation);
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = "guest", Password = "private password" }, cancellationToken: Cancellation);
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Cancellation);
+        await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
+        var token = (await auth.AuthenticateAsync(new AuthenticateRequest { Name = "guest", Password = "private password" }, cancellationToken: Cancellation)).Token;
         var headers = Sampled(trace);
         headers.Add("token", token);
-        await Assert.ThrowsAsync<RpcException>(() => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync);
+        await Assert.ThrowsAsync<RpcException>(() => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync);
 
         var rpc = await receiver.Await(trace, Put);
         AssertTags(rpc, ("user.name", "guest"), ("rpc.grpc.status_code", "7"), ("granary.error", "etcdserver: permission denied"));
@@ -84,9 +84,9 @@ public sealed class SpanContentTests
         var trace = ActivityTraceId.CreateRandom();
         using var http = new HttpClient { DefaultRequestHeaders = { { "traceparent", TraceParent(trace) } } };
         using var body = new StringContent("""{"create_request":{"key":"/private:key"}}""");
-        using var response = await http.PostAsync($"{server.Address}/v3/watch", body, Stop);
+        using var response = await http.PostAsync($"{server.Address}/v3/watch", body, Cancellation);
 
-        Assert.Contains("private", await response.Content.ReadAsStringAsync(Stop), StringComparison.Ordinal);
+        Assert.Contains("private", await response.Content.ReadAsStringAsync(Cancellation), StringComparison.Ordinal);
         Assert.DoesNotContain("private", $"{await receiver.Await(trace, "etcdserverpb.Watch/Watch")}", StringComparison.Ordinal);
     }
 
@@ -98,16 +98,16 @@ public sealed class SpanContentTests
         await using var server = await receiver.StartServer(samplesPerMillion: 1_000_000);
         var trace = ActivityTraceId.CreateRandom();
         using var http = new HttpClient();
-        await http.GetStringAsync($"{server.Address}/health", Stop);
-        await http.GetStringAsync($"{server.Address}/metrics", Stop);
-        await new Grpc.Health.V1.Health.HealthClient(server.Channel).CheckAsync(new Grpc.Health.V1.HealthCheckRequest(), cancellationToken: Stop);
+        await http.GetStringAsync($"{server.Address}/health", Cancellation);
+        await http.GetStringAsync($"{server.Address}/metrics", Cancellation);
+        await new Grpc.Health.V1.Health.HealthClient(server.Channel).CheckAsync(new Grpc.Health.V1.HealthCheckRequest(), cancellationToken: Cancellation);
 
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
-        await server.Writer().Latch(latch, Stop);
+        await server.Writer().Latch(latch, Cancellation);
         using var request = new HttpRequestMessage(HttpMethod.Post, $"{server.Address}/v3/kv/put") { Content = new StringContent("""{"key":"aw=="}""") };
         request.Headers.Add("traceparent", TraceParent(trace));
         request.Headers.Add("grpc-timeout", "3S");
-        using var response = await http.SendAsync(request, Stop);
+        using var response = await http.SendAsync(request, Cancellation);
         await server.Writer().Release(latch);
 
         var rpc = await receiver.Await(trace, Put);
@@ -121,7 +121,7 @@ public sealed class SpanContentTests
     {
         var port = LoopbackPorts.Take();
         await using var server = await TestSupport.Server.Start(
-            Product.Granary, Stop, "--enable-distributed-tracing", $"--distributed-tracing-address=127.0.0.1:{port}", "--distributed-tracing-sampling-rate=1000000");
+            Product.Granary, Cancellation, "--enable-distributed-tracing", $"--distributed-tracing-address=127.0.0.1:{port}", "--distributed-tracing-sampling-rate=1000000");
         await Logs($"Exporting traces to 127.0.0.1:{port} as service granary: 1000000 per million");
         await Logs($"Cannot export traces to 127.0.0.1:{port}");
         await using var receiver = await Start(port);
@@ -132,11 +132,11 @@ public sealed class SpanContentTests
             $"the log has \"{words}\"",
             async () =>
             {
-                await new KV.KVClient(server.Channel).RangeAsync(new RangeRequest { Key = Key }, cancellationToken: Stop);
+                await new KV.KVClient(server.Channel).RangeAsync(new RangeRequest { Key = Key }, cancellationToken: Cancellation);
                 return server.Log.Contains(words, StringComparison.Ordinal);
             },
             TimeSpan.FromSeconds(60),
-            Stop);
+            Cancellation);
     }
 
     private static void AssertTags(Span span, params (string Key, string? Value)[] expected) => Assert.Equal(expected, expected.Select(tag => (tag.Key, Tag(span, tag.Key))));

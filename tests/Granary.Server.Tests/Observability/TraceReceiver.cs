@@ -28,7 +28,7 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
 
     public string Address { get; private set; } = "";
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public static string TraceParent(ActivityTraceId trace) => $"00-{trace}-{ActivitySpanId.CreateRandom()}-01";
 
@@ -53,7 +53,7 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
         builder.Services.AddSingleton(receiver);
         receiver._app = builder.Build();
         receiver._app.MapGrpcService<TraceReceiver>();
-        await receiver._app.StartAsync(Stop);
+        await receiver._app.StartAsync(Cancellation);
         return receiver;
     }
 
@@ -62,7 +62,7 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
     {
         var tracing = new TracingOptions(Address, "granary", "", samplesPerMillion) { IncludesKeys = includesKeys };
         var server = await InProcessServer.Start(
-            Stop, options => options with { Tracing = tracing, BcryptCost = 4, Time = time ?? options.Time });
+            Cancellation, options => options with { Tracing = tracing, BcryptCost = 4, Time = time ?? options.Time });
         await server.Writer().Wake();
         return server;
     }
@@ -72,7 +72,7 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
     /// <summary>Waits for the span of a trace that has a name.</summary>
     public async Task<Span> Await(ActivityTraceId trace, string name)
     {
-        await Eventually.Holds($"the span {name} has arrived", () => Task.FromResult(Of(trace).Exists(span => span.Name == name)), TimeSpan.FromSeconds(60), Stop);
+        await Eventually.Holds($"the span {name} has arrived", () => Task.FromResult(Of(trace).Exists(span => span.Name == name)), TimeSpan.FromSeconds(60), Cancellation);
         return Of(trace).First(span => span.Name == name);
     }
 
@@ -87,7 +87,7 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
             return [.. spans.Select(span => $"{span.Name} < {spans.Find(parent => parent.SpanId == span.ParentSpanId)?.Name ?? "client"}").Order(StringComparer.Ordinal)];
         }
 
-        await Record.ExceptionAsync(() => Eventually.Holds("the spans have arrived", () => Task.FromResult(!expected.Except(Tree()).Any()), TimeSpan.FromSeconds(60), Stop));
+        await Record.ExceptionAsync(() => Eventually.Holds("the spans have arrived", () => Task.FromResult(!expected.Except(Tree()).Any()), TimeSpan.FromSeconds(60), Cancellation));
         Assert.Equal(string.Join('\n', expected.Order(StringComparer.Ordinal)), string.Join('\n', Tree()));
     }
 

@@ -19,49 +19,49 @@ public sealed class TraceTests
 
     private static readonly ByteString Key = ByteString.CopyFromUtf8("k");
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_request_on_the_leader_shows_only_the_grain_calls_that_it_makes()
     {
         await using var receiver = await Start();
         await using var server = await receiver.StartServer();
-        await receiver.AssertTree(headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync, [$"{Put} < client", .. Write(Put)]);
+        await receiver.AssertTree(headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync, [$"{Put} < client", .. Write(Put)]);
         await receiver.AssertTree(
-            headers => server.Kv.RangeAsync(new RangeRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync, $"{Range} < client", $"evaluate < {Range}");
+            headers => server.Kv.RangeAsync(new RangeRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync, $"{Range} < client", $"evaluate < {Range}");
         await receiver.AssertTree(
-            headers => server.Kv.RangeAsync(new RangeRequest { Key = Key, RangeEnd = ByteString.CopyFromUtf8("l") }, headers, cancellationToken: Stop).ResponseAsync,
+            headers => server.Kv.RangeAsync(new RangeRequest { Key = Key, RangeEnd = ByteString.CopyFromUtf8("l") }, headers, cancellationToken: Cancellation).ResponseAsync,
             $"{Range} < client",
             $"IKeyRangeReaderGrain/Range < {Range}",
             "evaluate < IKeyRangeReaderGrain/Range");
 
         var txn = new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = Key } } } };
-        await receiver.AssertTree(headers => server.Kv.TxnAsync(txn, headers, cancellationToken: Stop).ResponseAsync, ["etcdserverpb.KV/Txn < client", .. Write("etcdserverpb.KV/Txn")]);
+        await receiver.AssertTree(headers => server.Kv.TxnAsync(txn, headers, cancellationToken: Cancellation).ResponseAsync, ["etcdserverpb.KV/Txn < client", .. Write("etcdserverpb.KV/Txn")]);
     }
 
     [Fact]
     public async Task A_request_on_a_follower_is_one_trace_across_two_members()
     {
         await using var receiver = await Start();
-        await using var database = await PostgresServer.Start(Stop);
+        await using var database = await PostgresServer.Start(Cancellation);
         await using var leader = await StartMember("leader");
         await using var follower = await StartMember("follower");
         var kv = new KV.KVClient(follower.Channel);
-        await kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Stop);
+        await kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Cancellation);
 
         await receiver.AssertTree(
-            headers => kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync,
+            headers => kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync,
             [$"{Put} < client", $"IKeyRangeGrain/Put < {Put}", $"wait for local apply < {Put}", .. Write("IKeyRangeGrain/Put")]);
         string Of(string name) => receiver.Instances[receiver.Spans.Last(span => span.Name == name).SpanId];
         Assert.Equal(("follower", "follower", "leader", "leader", "leader"), (Of(Put), Of("IKeyRangeGrain/Put"), Of("write"), Of("commit"), Of("apply")));
 
         var read = ActivityTraceId.CreateRandom();
-        await kv.RangeAsync(new RangeRequest { Key = Key }, Sampled(read), cancellationToken: Stop);
+        await kv.RangeAsync(new RangeRequest { Key = Key }, Sampled(read), cancellationToken: Cancellation);
         Assert.Equal((await receiver.Await(read, Range)).SpanId, (await receiver.Await(read, "read barrier")).ParentSpanId);
 
         Task<TestSupport.Server> StartMember(string instance) => TestSupport.Server.Start(
             Product.Granary,
-            Stop,
+            Cancellation,
             "--engine=postgres",
             "--election-timeout=20000",
             $"--postgres={database.ConnectionString()}",
@@ -78,14 +78,14 @@ public sealed class TraceTests
         await using var server = await receiver.StartServer(time: new FakeTimeProvider());
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
         using var counters = new Counters(server);
-        await server.Writer().Latch(latch, Stop);
+        await server.Writer().Latch(latch, Cancellation);
         ActivityTraceId[] traces = [ActivityTraceId.CreateRandom(), ActivityTraceId.CreateRandom()];
-        var calls = traces.Select(trace => server.Kv.PutAsync(new PutRequest { Key = Key }, Sampled(trace), cancellationToken: Stop).ResponseAsync).ToList();
-        await Eventually.Holds("both wait", () => Task.FromResult(counters["granary.writes.queued"] == 2), TimeSpan.FromSeconds(30), Stop);
+        var calls = traces.Select(trace => server.Kv.PutAsync(new PutRequest { Key = Key }, Sampled(trace), cancellationToken: Cancellation).ResponseAsync).ToList();
+        await Eventually.Holds("both wait", () => Task.FromResult(counters["granary.writes.queued"] == 2), TimeSpan.FromSeconds(30), Cancellation);
         await server.Writer().Release(latch);
         await Task.WhenAll(calls);
 
-        await Eventually.Holds("the commit arrived", () => Task.FromResult(receiver.Spans.Any(span => span.Name == "commit")), TimeSpan.FromSeconds(60), Stop);
+        await Eventually.Holds("the commit arrived", () => Task.FromResult(receiver.Spans.Any(span => span.Name == "commit")), TimeSpan.FromSeconds(60), Cancellation);
         var commit = Assert.Single(receiver.Spans, span => span.Name == "commit");
         Assert.Equal(traces.Select(trace => trace.ToString()).Order(), commit.Links.Select(link => Convert.ToHexStringLower(link.TraceId.Span)).Order());
         Assert.Equal("2", Tag(await receiver.Await(traces[1], "write"), "granary.batch.writes"));
@@ -96,12 +96,12 @@ public sealed class TraceTests
     {
         await using var receiver = await Start();
         await using var server = await receiver.StartServer();
-        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key } }, Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop) && watch.ResponseStream.Current.Created);
+        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key } }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation) && watch.ResponseStream.Current.Created);
 
         await receiver.AssertTree(
-            headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync, [$"{Put} < client", .. Write(Put), "watch delivery < commit"]);
+            headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync, [$"{Put} < client", .. Write(Put), "watch delivery < commit"]);
         var delivery = Assert.Single(receiver.Spans, span => span.Name == "watch delivery");
         var commit = Assert.Single(receiver.Spans, span => span.Name == "commit");
         Assert.Equal(commit.SpanId, Assert.Single(delivery.Links).SpanId);
@@ -115,29 +115,29 @@ public sealed class TraceTests
         await using var server = await receiver.StartServer(samplesPerMillion: 1_000_000);
         var leases = new Lease.LeaseClient(server.Channel);
         await receiver.AssertTree(
-            headers => leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 600 }, headers, cancellationToken: Stop).ResponseAsync,
+            headers => leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 600 }, headers, cancellationToken: Cancellation).ResponseAsync,
             [$"{Service}/LeaseGrant < client", $"ILeaseGrain/Grant < {Service}/LeaseGrant", .. Write("ILeaseGrain/Grant")]);
         await receiver.AssertTree(
-            headers => leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, headers, cancellationToken: Stop).ResponseAsync,
+            headers => leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, headers, cancellationToken: Cancellation).ResponseAsync,
             [$"{Service}/LeaseRevoke < client", $"ILeaseGrain/Revoke < {Service}/LeaseRevoke", .. Write("ILeaseGrain/Revoke")]);
         await receiver.AssertTree(
             async headers =>
             {
-                using var stream = leases.LeaseKeepAlive(headers, cancellationToken: Stop);
-                await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 }, Stop);
+                using var stream = leases.LeaseKeepAlive(headers, cancellationToken: Cancellation);
+                await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 }, Cancellation);
                 await stream.RequestStream.CompleteAsync();
-                Assert.True(await stream.ResponseStream.MoveNext(Stop));
-                Assert.False(await stream.ResponseStream.MoveNext(Stop));
+                Assert.True(await stream.ResponseStream.MoveNext(Cancellation));
+                Assert.False(await stream.ResponseStream.MoveNext(Cancellation));
             },
             $"{Service}/LeaseKeepAlive < client",
             $"ILeaseGrain/KeepAlive < {Service}/LeaseKeepAlive");
 
-        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 0xab, TTL = 10 }, cancellationToken: Stop);
-        await server.Kv.PutAsync(new PutRequest { Key = Key, Lease = 0xab }, cancellationToken: Stop);
+        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 0xab, TTL = 10 }, cancellationToken: Cancellation);
+        await server.Kv.PutAsync(new PutRequest { Key = Key, Lease = 0xab }, cancellationToken: Cancellation);
         List<string> OfExpiry() => receiver.Spans.FirstOrDefault(span => span.Name == "lease expiry") is { } expiry
             ? [.. receiver.Spans.Where(span => span.TraceId == expiry.TraceId).Select(span => span.ParentSpanId.IsEmpty ? $"{span.Name}, a root" : span.Name).Order(StringComparer.Ordinal)]
             : [];
-        await Eventually.Holds("the expiry's spans arrived", () => Task.FromResult(OfExpiry().Count >= 5), TimeSpan.FromSeconds(60), Stop);
+        await Eventually.Holds("the expiry's spans arrived", () => Task.FromResult(OfExpiry().Count >= 5), TimeSpan.FromSeconds(60), Cancellation);
         Assert.Equal(["apply", "commit", "evaluate", "lease expiry, a root", "write"], OfExpiry());
         Assert.Equal("00000000000000ab", Tag(receiver.Spans.Single(span => span.Name == "lease expiry"), "granary.lease"));
     }
@@ -148,11 +148,11 @@ public sealed class TraceTests
         await using var receiver = await Start();
         await using var server = await receiver.StartServer();
         var (locks, trace) = (new Protos.Concurrency.Lock.LockClient(server.Channel), ActivityTraceId.CreateRandom());
-        var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Stop);
-        var held = await locks.LockAsync(new LockRequest { Name = Key }, cancellationToken: Stop);
-        using var waiting = locks.LockAsync(new LockRequest { Name = Key, Lease = lease.ID }, Sampled(trace), cancellationToken: Stop);
+        var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation);
+        var held = await locks.LockAsync(new LockRequest { Name = Key }, cancellationToken: Cancellation);
+        using var waiting = locks.LockAsync(new LockRequest { Name = Key, Lease = lease.ID }, Sampled(trace), cancellationToken: Cancellation);
         var (write, commit) = (await receiver.Await(trace, "write"), await receiver.Await(trace, "commit"));
-        await locks.UnlockAsync(new UnlockRequest { Key = held.Key }, cancellationToken: Stop);
+        await locks.UnlockAsync(new UnlockRequest { Key = held.Key }, cancellationToken: Cancellation);
         await waiting;
 
         var rpc = await receiver.Await(trace, "v3lockpb.Lock/Lock");
@@ -173,13 +173,13 @@ public sealed class TraceTests
             ["distributed-tracing-address"] = receiver.Address,
             ["distributed-tracing-sampling-rate"] = "1000000",
         };
-        await using var host = await GranaryHost.StartAsync(settings, static silo => silo.AddGranaryClient(), Stop);
+        await using var host = await GranaryHost.StartAsync(settings, static silo => silo.AddGranaryClient(), Cancellation);
         var client = host.Services.GetRequiredService<IGranaryClient>();
-        await client.PutAsync("k", "v", cancellationToken: Stop);
-        await Eventually.Holds("it has a trace of its own", () => Task.FromResult(receiver.Spans.Any(static span => span is { Name: Put, ParentSpanId.IsEmpty: true })), TimeSpan.FromSeconds(60), Stop);
+        await client.PutAsync("k", "v", cancellationToken: Cancellation);
+        await Eventually.Holds("it has a trace of its own", () => Task.FromResult(receiver.Spans.Any(static span => span is { Name: Put, ParentSpanId.IsEmpty: true })), TimeSpan.FromSeconds(60), Cancellation);
 
         using var caller = new Activity("caller") { ActivityTraceFlags = ActivityTraceFlags.Recorded }.Start();
-        await client.PutAsync("k", "v", cancellationToken: Stop);
+        await client.PutAsync("k", "v", cancellationToken: Cancellation);
         Assert.Equal(caller.SpanId.ToString(), Convert.ToHexStringLower((await receiver.Await(caller.TraceId, Put)).ParentSpanId.Span));
         await receiver.Await(caller.TraceId, "commit");
     }
@@ -198,14 +198,14 @@ public sealed class TraceTests
         ActivitySource.AddActivityListener(listener);
         for (var i = 0; i < 100; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Stop);
-            await server.Kv.RangeAsync(new RangeRequest { Key = Key }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Cancellation);
+            await server.Kv.RangeAsync(new RangeRequest { Key = Key }, cancellationToken: Cancellation);
         }
 
         Assert.Equal(0, started);
 
         // The spans of a later sampled call are the first to arrive.
-        await receiver.AssertTree(headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync, [$"{Put} < client", .. Write(Put)]);
+        await receiver.AssertTree(headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync, [$"{Put} < client", .. Write(Put)]);
         Assert.Equal(5, receiver.Spans.Count);
     }
 

@@ -16,7 +16,7 @@ public sealed class GatewayTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-gateway-").FullName;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
@@ -35,7 +35,7 @@ public sealed class GatewayTests : IDisposable
             options.Settings[name] = value;
         }
 
-        Assert.Contains(expected, (await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(options, Stop))).Message, StringComparison.Ordinal);
+        Assert.Contains(expected, (await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(options, Cancellation))).Message, StringComparison.Ordinal);
     }
 
     // Orleans would share the port with the other server.
@@ -43,8 +43,8 @@ public sealed class GatewayTests : IDisposable
     public async Task A_port_in_use_is_rejected()
     {
         var options = new GranaryTestServerOptions { Settings = { ["listen-orleans-url"] = $"http://127.0.0.1:{LoopbackPorts.Take()}" } };
-        await using var first = await GranaryTestServer.StartAsync(options, Stop);
-        var second = await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(options, Stop));
+        await using var first = await GranaryTestServer.StartAsync(options, Cancellation);
+        var second = await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(options, Cancellation));
         Assert.StartsWith("cannot listen for Orleans clients", second.Message, StringComparison.Ordinal);
     }
 
@@ -57,7 +57,7 @@ public sealed class GatewayTests : IDisposable
         var gateway = new IPEndPoint(IPAddress.Loopback, LoopbackPorts.Take());
         await using var server = await TestSupport.Server.Start(
             Product.Granary,
-            Stop,
+            Cancellation,
             $"--listen-orleans-url=https://{gateway}",
             $"--peer-cert-file={certificate}",
             $"--peer-key-file={key}",
@@ -73,12 +73,12 @@ public sealed class GatewayTests : IDisposable
         }
 
         await using var client = await Connect(authority.Issue("application", hasAddress: false, host: "application.test"));
-        await client.Store.PutAsync("key", "value", cancellationToken: Stop);
-        Assert.Equal("value", (await client.Store.GetAsync("key", Stop))?.Value.ToString());
+        await client.Store.PutAsync("key", "value", cancellationToken: Cancellation);
+        Assert.Equal("value", (await client.Store.GetAsync("key", Cancellation))?.Value.ToString());
 
         // A snapshot has several batches.
-        await client.Store.PutAsync("large", RandomNumberGenerator.GetBytes(1_400_000), cancellationToken: Stop);
-        Assert.InRange((await client.Store.SnapshotAsync(Stop).ToListAsync(Stop)).Sum(static chunk => chunk.Length), 1_400_000, 10_000_000);
+        await client.Store.PutAsync("large", RandomNumberGenerator.GetBytes(1_400_000), cancellationToken: Cancellation);
+        Assert.InRange((await client.Store.SnapshotAsync(Cancellation).ToListAsync(Cancellation)).Sum(static chunk => chunk.Length), 1_400_000, 10_000_000);
 
         Task<OrleansClientHost> Connect((string Certificate, string Key)? files) => OrleansClientHost.Connect([gateway], "granary", client => client.UseTls(tls =>
         {
@@ -93,15 +93,15 @@ public sealed class GatewayTests : IDisposable
     [Trait(Tier.Name, Tier.Full)]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
-    public async Task Calls_and_a_watch_continue_while_each_member_in_turn_leads_is_frozen_and_is_killed(ClusterEngine engine)
+    public async Task Calls_and_a_watch_continue_while_each_member_in_turn_is_the_leader_is_frozen_and_is_killed(ClusterEngine engine)
     {
-        await using var group = await MemberGroup.Start(Product.Granary, engine, 3, Stop);
+        await using var group = await MemberGroup.Start(Product.Granary, engine, 3, Cancellation);
         var gateways = group.Servers.Select(static _ => new IPEndPoint(IPAddress.Loopback, LoopbackPorts.Take())).ToArray();
         foreach (var (server, gateway) in group.Servers.Zip(gateways))
         {
-            await server.Stop(Stop);
+            await server.Stop(Cancellation);
             server.Flags.Add($"--listen-orleans-url=http://{gateway}");
-            await server.StartAgain(Stop);
+            await server.StartAgain(Cancellation);
         }
 
         var clusterId = "";
@@ -109,51 +109,51 @@ public sealed class GatewayTests : IDisposable
             "the cluster ID is logged",
             () => Task.FromResult((clusterId = Regex.Match(group.Logs, @"with cluster ID ([\w-]+)").Groups[1].Value).Length > 0),
             Extended,
-            Stop);
+            Cancellation);
         await using var client = await OrleansClientHost.Connect(
             gateways, clusterId, static client => client.Configure<GatewayOptions>(static list => list.GatewayListRefreshPeriod = TimeSpan.FromSeconds(1)));
-        await using var updates = client.Store.WatchAsync(KeyRange.Prefix("key/"), new WatchOptions { StartRevision = 1 }, Stop).GetAsyncEnumerator(Stop);
+        await using var updates = client.Store.WatchAsync(KeyRange.Prefix("key/"), new WatchOptions { StartRevision = 1 }, Cancellation).GetAsyncEnumerator(Cancellation);
         await WriteAndWatch("key/first");
 
         // Only the leader serves this call, whichever gateway the client is using.
-        foreach (var member in await client.Store.Administration.ListMembersAsync(Stop))
+        foreach (var member in await client.Store.Administration.ListMembersAsync(Cancellation))
         {
             await Eventually.Holds(
                 "the leadership has moved",
-                async () => await Record.ExceptionAsync(() => client.Store.Administration.MoveLeaderAsync(member.Id, Stop)) is null,
+                async () => await Record.ExceptionAsync(() => client.Store.Administration.MoveLeaderAsync(member.Id, Cancellation)) is null,
                 Extended,
-                Stop);
+                Cancellation);
         }
 
         // A frozen member keeps its connection, so a read has to time out before it is retried.
         foreach (var server in group.Servers)
         {
             Signals.Send(server.ProcessId, Signals.StandStill);
-            var failure = await Record.ExceptionAsync(() => client.Store.GetStatusAsync(Stop));
+            var failure = await Record.ExceptionAsync(() => client.Store.GetStatusAsync(Cancellation));
             Signals.Send(server.ProcessId, Signals.Continue);
             Assert.Null(failure);
         }
 
         foreach (var server in group.Servers)
         {
-            await server.Kill(Stop);
+            await server.Kill(Cancellation);
             await WriteAndWatch($"key/{server.Endpoint}");
-            await server.StartAgain(Stop);
+            await server.StartAgain(Cancellation);
         }
 
         async Task WriteAndWatch(string key)
         {
             await Eventually.Holds(
                 $"{key} is written",
-                async () => await Record.ExceptionAsync(() => client.Store.Txn().If(When.IsMissing(key)).Then(Op.Put(key, "")).CommitAsync(Stop)) switch
+                async () => await Record.ExceptionAsync(() => client.Store.Txn().If(When.IsMissing(key)).Then(Op.Put(key, "")).CommitAsync(Cancellation)) switch
                 {
                     null => true,
                     GranaryException => false,
                     var other => throw new InvalidOperationException("The client has thrown an exception of another type.", other),
                 },
                 Extended,
-                Stop);
-            Assert.True(await updates.MoveNextAsync().AsTask().WaitAsync(Extended, Stop));
+                Cancellation);
+            Assert.True(await updates.MoveNextAsync().AsTask().WaitAsync(Extended, Cancellation));
             Assert.Equal(key, Assert.Single(updates.Current.Events).Key.ToString());
         }
     }

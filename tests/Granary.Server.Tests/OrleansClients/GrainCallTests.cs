@@ -23,7 +23,7 @@ public sealed class GrainCallTests
 {
     private readonly IPEndPoint _gateway = new(IPAddress.Loopback, LoopbackPorts.Take());
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_client_calls_the_grains_of_the_application_and_the_store()
@@ -34,7 +34,7 @@ public sealed class GrainCallTests
 
         // The server could not deserialize this value.
         RequestContext.Set("local", new UriBuilder());
-        Assert.Equal("1", (await client.Store.GetAsync("count", Stop))?.Value.ToString());
+        Assert.Equal("1", (await client.Store.GetAsync("count", Cancellation))?.Value.ToString());
         RequestContext.Clear();
     }
 
@@ -44,15 +44,15 @@ public sealed class GrainCallTests
         await using var server = await Start();
         await using var trusted = await Connect();
         var administration = trusted.Store.Administration;
-        await administration.AddUserAsync("root", "secret", Stop);
-        await administration.GrantRoleAsync("root", "root", Stop);
-        await administration.AddUserAsync("reader", null, Stop);
-        await administration.EnableAuthenticationAsync(Stop);
-        await trusted.Store.PutAsync("key", "value", cancellationToken: Stop);
+        await administration.AddUserAsync("root", "secret", Cancellation);
+        await administration.GrantRoleAsync("root", "root", Cancellation);
+        await administration.AddUserAsync("reader", null, Cancellation);
+        await administration.EnableAuthenticationAsync(Cancellation);
+        await trusted.Store.PutAsync("key", "value", cancellationToken: Cancellation);
 
         await using var reader = await Connect(static options => options.UserName = "reader");
-        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<GranaryException>(() => reader.Store.GetAsync("key", Stop))).StatusCode);
-        var watch = await Assert.ThrowsAsync<GranaryException>(() => reader.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Stop).FirstAsync(Stop).AsTask());
+        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<GranaryException>(() => reader.Store.GetAsync("key", Cancellation))).StatusCode);
+        var watch = await Assert.ThrowsAsync<GranaryException>(() => reader.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation).FirstAsync(Cancellation).AsTask());
         Assert.Equal(StatusCode.PermissionDenied, watch.StatusCode);
     }
 
@@ -64,9 +64,9 @@ public sealed class GrainCallTests
         var held = new HeldGrants();
         await using var server = await Start(options => options.ConfigureSilo = silo => silo.Services.AddSingleton<IIncomingGrainCallFilter>(held));
         await using var client = await Connect(options => options.CallTimeout = expected == StatusCode.Cancelled ? Generous : TimeSpan.FromSeconds(3));
-        using var cancel = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        using var cancel = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var grant = client.Store.GrantLeaseAsync(TimeSpan.FromMinutes(1), cancel.Token);
-        await held.Arrived.Task.WaitAsync(Generous, Stop);
+        await held.Arrived.Task.WaitAsync(Generous, Cancellation);
         if (expected == StatusCode.Cancelled)
         {
             await cancel.CancelAsync();
@@ -78,7 +78,7 @@ public sealed class GrainCallTests
             Assert.Equal((StatusCode.DeadlineExceeded, true), (late.StatusCode, late.MayHaveHappened));
         }
 
-        await held.Canceled.Task.WaitAsync(Generous, Stop);
+        await held.Canceled.Task.WaitAsync(Generous, Cancellation);
     }
 
     [Fact]
@@ -92,7 +92,7 @@ public sealed class GrainCallTests
         });
         await using var client = await Connect();
         using var caller = new Activity("caller") { ActivityTraceFlags = ActivityTraceFlags.Recorded }.Start();
-        await client.Store.PutAsync("key", "value", cancellationToken: Stop);
+        await client.Store.PutAsync("key", "value", cancellationToken: Cancellation);
         var span = await receiver.Await(caller.TraceId, "etcdserverpb.KV/Put");
         Assert.Equal(caller.SpanId.ToString(), Convert.ToHexStringLower(span.ParentSpanId.Span));
         await receiver.Await(caller.TraceId, "commit");
@@ -105,13 +105,13 @@ public sealed class GrainCallTests
         var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
         await using var server = await Start(options => options.ConfigureSilo = silo => silo.Services.AddSingleton<TimeProvider>(time));
         await using var client = await Connect();
-        await client.Store.PutAsync("key", "1", cancellationToken: Stop);
-        await client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Stop).FirstAsync(Stop);
-        await Eventually.Holds("the closed watch has ended", () => HasWatchers(server, 0), Generous, Stop);
+        await client.Store.PutAsync("key", "1", cancellationToken: Cancellation);
+        await client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation).FirstAsync(Cancellation);
+        await Eventually.Holds("the closed watch has ended", () => HasWatchers(server, 0), Generous, Cancellation);
 
-        await using var updates = client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Stop).GetAsyncEnumerator(Stop);
+        await using var updates = client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation).GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
-        await Eventually.Holds("the watch is counted", () => HasWatchers(server, 1), Generous, Stop);
+        await Eventually.Holds("the watch is counted", () => HasWatchers(server, 1), Generous, Cancellation);
         await Eventually.Holds(
             "the unread watch has ended",
             () =>
@@ -120,10 +120,10 @@ public sealed class GrainCallTests
                 return HasWatchers(server, 0);
             },
             Generous,
-            Stop);
+            Cancellation);
 
         // The client resumes it, and misses nothing.
-        await client.Store.PutAsync("key", "2", cancellationToken: Stop);
+        await client.Store.PutAsync("key", "2", cancellationToken: Cancellation);
         Assert.True(await updates.MoveNextAsync());
         Assert.Equal("2", Assert.Single(updates.Current.Events).KeyValue.Value.ToString());
     }
@@ -134,11 +134,11 @@ public sealed class GrainCallTests
         await using var server = await Start(static options =>
             options.ConfigureSilo = static silo => silo.Configure<SiloMessagingOptions>(static messaging => messaging.MaxMessageBodySize = 1 << 20));
         await using var client = await Connect();
-        await client.Store.PutAsync("a", new byte[600_000], cancellationToken: Stop);
-        await client.Store.PutAsync("b", new byte[600_000], cancellationToken: Stop);
-        var large = await Assert.ThrowsAsync<GranaryException>(() => client.Store.RangeAsync(KeyRange.All, cancellationToken: Stop));
+        await client.Store.PutAsync("a", new byte[600_000], cancellationToken: Cancellation);
+        await client.Store.PutAsync("b", new byte[600_000], cancellationToken: Cancellation);
+        var large = await Assert.ThrowsAsync<GranaryException>(() => client.Store.RangeAsync(KeyRange.All, cancellationToken: Cancellation));
         Assert.Contains("Read the range in pages", large.Message, StringComparison.Ordinal);
-        Assert.Equal(2, await client.Store.EnumerateAsync(KeyRange.All, pageSize: 1, cancellationToken: Stop).CountAsync(Stop));
+        Assert.Equal(2, await client.Store.EnumerateAsync(KeyRange.All, pageSize: 1, cancellationToken: Cancellation).CountAsync(Cancellation));
     }
 
     [Fact]
@@ -146,7 +146,7 @@ public sealed class GrainCallTests
     {
         await using var server = await Start();
         await using var client = await Connect();
-        var response = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.KV/Later", [], null, null, null), Generous, new Delivery(), Stop);
+        var response = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.KV/Later", [], null, null, null), Generous, new Delivery(), Cancellation);
         Assert.Equal(StatusCode.Unimplemented, (StatusCode)response.Code);
     }
 
@@ -156,9 +156,9 @@ public sealed class GrainCallTests
         await using var server = await Start();
         await using var client = await OrleansClientHost.Connect(
             [_gateway], "granary", static client => client.Configure<ClientMessagingOptions>(static messaging => messaging.MaxMessageBodySize = 1 << 20));
-        var large = await Assert.ThrowsAsync<GranaryException>(() => client.Store.PutAsync("key", new byte[1 << 20], cancellationToken: Stop));
+        var large = await Assert.ThrowsAsync<GranaryException>(() => client.Store.PutAsync("key", new byte[1 << 20], cancellationToken: Cancellation));
         Assert.Equal((StatusCode.ResourceExhausted, false), (large.StatusCode, large.MayHaveHappened));
-        Assert.Equal(2, (await client.Store.PutAsync("key", new byte[1_000_000], cancellationToken: Stop)).Revision);
+        Assert.Equal(2, (await client.Store.PutAsync("key", new byte[1_000_000], cancellationToken: Cancellation)).Revision);
     }
 
     [Fact]
@@ -168,14 +168,14 @@ public sealed class GrainCallTests
         await using var client = await Connect();
         var put = new StoreRequest("/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("key") }.ToByteArray(), null, null, null);
         var (unary, delivery) = (client.Grains.GetGrain<IUnaryCallGrain>(0), new Delivery());
-        Assert.Equal(StatusCode.OK, (StatusCode)(await unary.Call(put, Generous, delivery, Stop)).Code);
-        Assert.Equal(StatusCode.Unavailable, (StatusCode)(await unary.Call(put, Generous, delivery, Stop)).Code);
-        Assert.Equal(1, (await client.Store.GetAsync("key", Stop))?.Version);
+        Assert.Equal(StatusCode.OK, (StatusCode)(await unary.Call(put, Generous, delivery, Cancellation)).Code);
+        Assert.Equal(StatusCode.Unavailable, (StatusCode)(await unary.Call(put, Generous, delivery, Cancellation)).Code);
+        Assert.Equal(1, (await client.Store.GetAsync("key", Cancellation))?.Version);
 
         var watch = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key") } };
         var stream = client.Grains.GetGrain<IStreamCallGrain>(Guid.NewGuid());
-        Assert.False((await stream.Open(new StoreRequest("/etcdserverpb.Watch/Watch", watch.ToByteArray(), null, null, null), new Delivery(), Stop)).IsLast);
-        Assert.Equal(StatusCode.Unavailable, (StatusCode)(await stream.Read(delivery, Stop)).Code);
+        Assert.False((await stream.Open(new StoreRequest("/etcdserverpb.Watch/Watch", watch.ToByteArray(), null, null, null), new Delivery(), Cancellation)).IsLast);
+        Assert.Equal(StatusCode.Unavailable, (StatusCode)(await stream.Read(delivery, Cancellation)).Code);
     }
 
     [Fact]
@@ -183,10 +183,10 @@ public sealed class GrainCallTests
     {
         var held = new HeldStart();
         var starting = Start(options => options.ConfigureSilo = silo => silo.Services.AddHostedService(_ => held));
-        await held.Arrived.Task.WaitAsync(Generous, Stop);
+        await held.Arrived.Task.WaitAsync(Generous, Cancellation);
         await using var client = await Connect(static options => options.CallTimeout = Generous);
-        var put = client.Store.PutAsync("key", "value", cancellationToken: Stop);
-        var early = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.Maintenance/Status", [], null, null, null), Generous, new Delivery(), Stop);
+        var put = client.Store.PutAsync("key", "value", cancellationToken: Cancellation);
+        var early = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.Maintenance/Status", [], null, null, null), Generous, new Delivery(), Cancellation);
         held.Released.SetResult();
         await using var server = await starting;
         Assert.Equal(StoreResponse.Starting.Detail, early.Detail);
@@ -197,15 +197,15 @@ public sealed class GrainCallTests
     public async Task The_endpoints_of_an_embedding_application_open_no_gateway()
     {
         await using var server = await GranaryTestServer.StartAsync(
-            new GranaryTestServerOptions { ConfigureSilo = silo => silo.ConfigureEndpoints(IPAddress.Loopback, LoopbackPorts.Take(), _gateway.Port) }, Stop);
+            new GranaryTestServerOptions { ConfigureSilo = silo => silo.ConfigureEndpoints(IPAddress.Loopback, LoopbackPorts.Take(), _gateway.Port) }, Cancellation);
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        Assert.Equal(SocketError.ConnectionRefused, (await Assert.ThrowsAsync<SocketException>(() => socket.ConnectAsync(_gateway, Stop).AsTask())).SocketErrorCode);
+        Assert.Equal(SocketError.ConnectionRefused, (await Assert.ThrowsAsync<SocketException>(() => socket.ConnectAsync(_gateway, Cancellation).AsTask())).SocketErrorCode);
     }
 
     private static async Task<bool> HasWatchers(GranaryTestServer server, int count)
     {
         using var http = new HttpClient();
-        var metrics = await http.GetStringAsync(new Uri($"{server.Endpoint}/metrics"), Stop);
+        var metrics = await http.GetStringAsync(new Uri($"{server.Endpoint}/metrics"), Cancellation);
         return metrics.Split('\n').Any(line => line.Split(' ') is [var name, var value, ..] && name.Split('{')[0] == "etcd_debugging_mvcc_watcher_total" && value == $"{count}");
     }
 
@@ -213,7 +213,7 @@ public sealed class GrainCallTests
     {
         var options = new GranaryTestServerOptions { Settings = { ["listen-orleans-url"] = $"http://{_gateway}" } };
         configure?.Invoke(options);
-        return GranaryTestServer.StartAsync(options, Stop);
+        return GranaryTestServer.StartAsync(options, Cancellation);
     }
 
     private Task<OrleansClientHost> Connect(Action<GrainCallClientOptions>? configure = null) =>

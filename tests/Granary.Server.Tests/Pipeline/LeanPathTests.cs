@@ -24,7 +24,7 @@ public sealed class LeanPathTests
     private static readonly byte[] Put = Frame(new PutRequest { Key = Key, Value = Key, PrevKv = true });
     private static readonly RangeRequest Everything = new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Ordinary_calls_bypass_the_library_and_get_the_same_responses()
@@ -104,11 +104,11 @@ public sealed class LeanPathTests
     [InlineData(true)]
     public async Task The_server_ends_a_call_at_its_deadline_and_does_not_write_it(bool byLibrary)
     {
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         using var counters = new Counters(server);
         using var http = Channels.RawHttp2(server.Address);
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
-        await server.Writer().Latch(latch, Stop);
+        await server.Writer().Latch(latch, Cancellation);
 
         // This client has no timer of its own. On a busy machine the deadline may pass before the put waits, and the call is then repeated.
         var calls = 0;
@@ -122,18 +122,18 @@ public sealed class LeanPathTests
                 return counters["granary.writes.cancelled"] > 0;
             },
             Generous,
-            Stop);
+            Cancellation);
 
         var puts = server.Services.GetRequiredService<RpcMetrics>().Find("/etcdserverpb.KV/Put")!;
-        await Eventually.Holds("the calls are counted by their status", () => Task.FromResult(puts.Handled(StatusCode.DeadlineExceeded) == calls), Generous, Stop);
+        await Eventually.Holds("the calls are counted by their status", () => Task.FromResult(puts.Handled(StatusCode.DeadlineExceeded) == calls), Generous, Cancellation);
         await server.Writer().Release(latch);
-        Assert.Equal(2, (await server.Kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Stop)).Header.Revision);
+        Assert.Equal(2, (await server.Kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Cancellation)).Header.Revision);
     }
 
     [Fact]
     public async Task A_request_that_is_never_complete_ends_at_its_deadline()
     {
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         using var http = Channels.RawHttp2(server.Address);
         var answer = await Send(http, new Call("Put", Put[..7]) { Timeout = "50000u", StaysOpen = true }, byLibrary: false);
         Assert.Equal(StatusCode.DeadlineExceeded, answer.Code);
@@ -142,7 +142,7 @@ public sealed class LeanPathTests
     [Fact]
     public async Task A_status_is_encoded_no_more_than_grpc_asks_for()
     {
-        await using var server = await InProcessServer.Start(Stop);
+        await using var server = await InProcessServer.Start(Cancellation);
         using var http = Channels.RawHttp2(server.Address);
         Assert.Equal("unknown method a:%C3%A9 for service etcdserverpb.KV", (await Send(http, new Call("a:é", Put), byLibrary: false)).Message);
     }
@@ -170,7 +170,7 @@ public sealed class LeanPathTests
 
     private static async Task<(List<Answer> Answers, int OfLibrary)> Run(Call[] calls, bool byLibrary)
     {
-        await using var server = await InProcessServer.Start(Stop, static options => options with { LogLevel = LogLevel.None });
+        await using var server = await InProcessServer.Start(Cancellation, static options => options with { LogLevel = LogLevel.None });
         using var http = Channels.RawHttp2(server.Address);
         using var library = new LibraryCalls();
         var answers = new List<Answer>();
@@ -193,8 +193,8 @@ public sealed class LeanPathTests
         };
         request.Headers.Add("grpc-encoding", byLibrary ? ["identity"] : Array.Empty<string>());
         request.Headers.Add("grpc-timeout", call.Timeout is null ? [] : new[] { call.Timeout });
-        using var response = await http.SendAsync(request, Stop);
-        var bytes = new ReadOnlySequence<byte>(await response.Content.ReadAsByteArrayAsync(Stop));
+        using var response = await http.SendAsync(request, Cancellation);
+        var bytes = new ReadOnlySequence<byte>(await response.Content.ReadAsByteArrayAsync(Cancellation));
         var type = KV.Descriptor.FindMethodByName(call.Method)?.OutputType;
         var message = type is null ? null : GrpcFrames.Read(ref bytes, type.Parser);
         Assert.True(bytes.IsEmpty);
@@ -237,8 +237,8 @@ public sealed class LeanPathTests
         {
             foreach (var piece in _call.Chunks)
             {
-                await stream.WriteAsync(piece, Stop);
-                await stream.FlushAsync(Stop);
+                await stream.WriteAsync(piece, Cancellation);
+                await stream.FlushAsync(Cancellation);
             }
 
             await (_call.StaysOpen ? _disposed.Task : Task.CompletedTask);

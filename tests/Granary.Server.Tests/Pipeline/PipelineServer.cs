@@ -28,7 +28,7 @@ internal sealed class PipelineServer : IAsyncDisposable
 
     public IEnumerable<JsonElement> AuditEntries => File.ReadAllLines(_auditLog).Select(static line => JsonDocument.Parse(line).RootElement);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public static async Task<PipelineServer> Start()
     {
@@ -42,7 +42,7 @@ internal sealed class PipelineServer : IAsyncDisposable
             ["audit-log"] = server._auditLog,
             ["quota-backend-bytes"] = $"{QuotaBytes}",
         };
-        server._host = await GranaryHost.StartAsync(settings, static silo => ScriptedLeadership.AddTo(silo.AddGranaryClient()), Stop);
+        server._host = await GranaryHost.StartAsync(settings, static silo => ScriptedLeadership.AddTo(silo.AddGranaryClient()), Cancellation);
         return server;
     }
 
@@ -91,7 +91,7 @@ internal sealed class PipelineServer : IAsyncDisposable
         }
 
         using var channel = Channels.To(_address);
-        await new KV.KVClient(channel).PutAsync(request, headers, DateTime.UtcNow + timeout, Stop);
+        await new KV.KVClient(channel).PutAsync(request, headers, DateTime.UtcNow + timeout, Cancellation);
     }
 
     private async Task InProcess(PutRequest request, bool requiresLeader, TimeSpan? timeout)
@@ -107,17 +107,17 @@ internal sealed class PipelineServer : IAsyncDisposable
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         headers.ToList().ForEach(header => http.DefaultRequestHeaders.Add(header.Key, header.Value));
-        using var response = await http.PostAsync($"{_address}/v3/kv/put", new StringContent(json), Stop);
-        return await response.Content.ReadAsStringAsync(Stop);
+        using var response = await http.PostAsync($"{_address}/v3/kv/put", new StringContent(json), Cancellation);
+        return await response.Content.ReadAsStringAsync(Cancellation);
     }
 
     private async Task<string> OverWebSocket(string json, Dictionary<string, string> headers)
     {
         using var socket = new ClientWebSocket { Options = { Proxy = null } };
         headers.ToList().ForEach(header => socket.Options.SetRequestHeader(header.Key, header.Value));
-        await socket.ConnectAsync(new Uri($"ws{_address["http".Length..]}/v3/kv/put"), Stop);
-        await socket.SendAsync(Encoding.UTF8.GetBytes(json), WebSocketMessageType.Text, endOfMessage: true, Stop);
+        await socket.ConnectAsync(new Uri($"ws{_address["http".Length..]}/v3/kv/put"), Cancellation);
+        await socket.SendAsync(Encoding.UTF8.GetBytes(json), WebSocketMessageType.Text, endOfMessage: true, Cancellation);
         using var message = WebSocketStream.CreateReadableMessageStream(socket);
-        return await new StreamReader(message).ReadToEndAsync(Stop);
+        return await new StreamReader(message).ReadToEndAsync(Cancellation);
     }
 }

@@ -33,7 +33,7 @@ public sealed class PipelineTests
         ["an anonymous caller is denied"] = new(EtcdError.UserEmpty) { Arrange = EnableAuthentication },
     };
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public static TheoryData<string> Names() => [.. Rules.Keys];
 
@@ -85,7 +85,7 @@ public sealed class PipelineTests
                 Assert.Equal((adapter, StatusCode.DeadlineExceeded), (adapter, (await server.Put(adapter, Small, timeout: timeout)).Code));
             }
 
-            await Eventually.Holds($"the service has stopped waiting ({adapter})", () => Task.FromResult(waits.All(static wait => wait.IsCanceled)), TimeSpan.FromSeconds(60), Stop);
+            await Eventually.Holds($"the service has stopped waiting ({adapter})", () => Task.FromResult(waits.All(static wait => wait.IsCanceled)), TimeSpan.FromSeconds(60), Cancellation);
         }
     }
 
@@ -109,10 +109,10 @@ public sealed class PipelineTests
     private static async Task EnableAuthentication(PipelineServer server)
     {
         var administration = server.Services.GetRequiredService<IGranaryClient>().Administration;
-        await administration.AddRoleAsync("root", Stop);
-        await administration.AddUserAsync("root", "secret", Stop);
-        await administration.GrantRoleAsync("root", "root", Stop);
-        await administration.EnableAuthenticationAsync(Stop);
+        await administration.AddRoleAsync("root", Cancellation);
+        await administration.AddUserAsync("root", "secret", Cancellation);
+        await administration.GrantRoleAsync("root", "root", Cancellation);
+        await administration.EnableAuthenticationAsync(Cancellation);
     }
 
     private sealed record Rule(EtcdError Outcome)

@@ -20,7 +20,7 @@ public sealed class WriteResponseBudgetTests
     private static readonly ByteString Key = ByteString.CopyFromUtf8("k");
     private static readonly DeleteRangeRequest Deletion = new() { Key = Key, RangeEnd = ByteString.CopyFromUtf8("l"), PrevKv = true };
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(true)]
@@ -29,7 +29,7 @@ public sealed class WriteResponseBudgetTests
     {
         await using var server = await PipelineServer.Start();
         var put = new PutRequest { Key = Key, Value = ByteString.CopyFrom(new byte[ValueBytes]) };
-        await server.Services.GetRequiredService<Keyspace>().Put(put, Caller.Server, Stop);
+        await server.Services.GetRequiredService<Keyspace>().Put(put, Caller.Server, Cancellation);
         var budget = new ResponseBudget(maxBytes: 1, maxReading: 1);
         using var other = new ResponseReservation(budget);
         using var reservation = new ResponseReservation(budget, copies: 1);
@@ -38,8 +38,8 @@ public sealed class WriteResponseBudgetTests
         server.Leadership.IsFollower = !isRebuilt;
 
         var write = new UnreservedDeletion(server.Services.GetRequiredService<GrainRouter>(), reservation, losesResponse: isRebuilt);
-        var deleting = server.Services.GetRequiredService<LeaderWrites>().Write(write, Caller.Server, Stop);
-        await Eventually.Holds("it waits or ends", () => Task.FromResult(budget.WaitingCount == 1 || deleting.IsCompleted), Generous, Stop);
+        var deleting = server.Services.GetRequiredService<LeaderWrites>().Write(write, Caller.Server, Cancellation);
+        await Eventually.Holds("it waits or ends", () => Task.FromResult(budget.WaitingCount == 1 || deleting.IsCompleted), Generous, Cancellation);
         Assert.False(deleting.IsCompleted);
 
         other.Dispose();
@@ -54,11 +54,11 @@ public sealed class WriteResponseBudgetTests
 
         public async ValueTask<DeleteRangeResponse?> Send(Leader leader, Caller caller)
         {
-            var response = await router.Writer(leader, Key).DeleteRange(Deletion, caller, reservation: null, Stop);
+            var response = await router.Writer(leader, Key).DeleteRange(Deletion, caller, reservation: null, Cancellation);
             return losesResponse ? throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true) : response;
         }
 
-        public DeleteRangeResponse Rebuild(AppliedWrite applied) => applied.Replay().DeleteRange(Deletion, Stop);
+        public DeleteRangeResponse Rebuild(AppliedWrite applied) => applied.Replay().DeleteRange(Deletion, Cancellation);
 
         public ResponseHeader HeaderOf(DeleteRangeResponse response) => response.Header;
     }

@@ -19,7 +19,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
     private static readonly ReleasedMetric[] Released =
         [.. ReleasedList.Rows("metrics.txt").Select(static row => new ReleasedMetric(row[0], row[1], row[2], row[3] == "-" ? [] : row[3].Split(',')))];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task The_embedded_engine_exports_every_metric()
@@ -33,12 +33,12 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
     [InlineData(true)]
     public async Task The_PostgreSQL_engine_exports_every_metric(bool hostsOtherGrains)
     {
-        await using var database = await PostgresServer.Start(Stop);
+        await using var database = await PostgresServer.Start(Cancellation);
 
         // The long election timeout keeps the leader lease valid on a busy machine.
         await using var server = EmbeddedServerFixture.CreateServer("--engine=postgres", $"--postgres={database.ConnectionString()}", "--election-timeout=10000");
         server.Flags.Add($"--enable-grain-dashboard={hostsOtherGrains}");
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         await RunWorkload(server);
         await AssertExported(server, hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream));
     }
@@ -51,11 +51,11 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         string[] flags = ["--metrics=extensive", "--election-timeout=10000", $"--enable-grain-dashboard={hostsOtherGrains}"];
         await using var group = new RaftGroup(Product.Granary, flags);
         group.Prepare(3)[2].Flags.Add("--witness");
-        await group.StartAll(Stop);
-        var leader = await group.AwaitLeader(Deadline, Stop);
+        await group.StartAll(Cancellation);
+        var leader = await group.AwaitLeader(Deadline, Cancellation);
         await RunWorkload(leader);
         var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 1 };
-        await new Maintenance.MaintenanceClient(leader.Channel).AlarmAsync(alarm, cancellationToken: Stop);
+        await new Maintenance.MaintenanceClient(leader.Channel).AlarmAsync(alarm, cancellationToken: Cancellation);
         var expected = hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream);
         await AssertExported(leader, expected, "raft", "witness", "alarm");
     }
@@ -70,7 +70,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         listener.Start();
 
         await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { fixture.Server.Address } });
-        await client.PutAsync("client", "value", cancellationToken: Stop);
+        await client.PutAsync("client", "value", cancellationToken: Cancellation);
         Assert.Empty(ReleasedList.Rows("client-metrics.txt").Select(static row => string.Join(' ', row)).Except(published));
     }
 
@@ -79,36 +79,36 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
     {
         // A connection of its own, because Kestrel records a connection's duration when it closes.
         using var channel = Channels.To(server.Address);
-        var options = new CallOptions(deadline: DateTime.UtcNow + Deadline, cancellationToken: Stop);
+        var options = new CallOptions(deadline: DateTime.UtcNow + Deadline, cancellationToken: Cancellation);
         var (kv, leases, maintenance) = (new KV.KVClient(channel), new Protos.Lease.LeaseClient(channel), new Maintenance.MaintenanceClient(channel));
         var key = ByteString.CopyFromUtf8("metrics");
 
         using var watch = new Protos.Watch.WatchClient(channel).Watch(options);
         await watch.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key, Filters = { WatchCreateRequest.Types.FilterType.Noput } } }, Stop);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key, Filters = { WatchCreateRequest.Types.FilterType.Noput } } }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
 
         var lease = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, options);
         await kv.PutAsync(new PutRequest { Key = key, Lease = lease.ID }, options);
         await kv.RangeAsync(new RangeRequest { Key = key }, options);
 
         using var keepAlive = leases.LeaseKeepAlive(options);
-        await keepAlive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease.ID }, Stop);
-        Assert.True(await keepAlive.ResponseStream.MoveNext(Stop));
+        await keepAlive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease.ID }, Cancellation);
+        Assert.True(await keepAlive.ResponseStream.MoveNext(Cancellation));
         await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease.ID }, options);
-        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
 
         var put = await kv.PutAsync(new PutRequest { Key = key }, options);
         await kv.CompactAsync(new CompactionRequest { Revision = put.Header.Revision, Physical = true }, options);
         await maintenance.HashKVAsync(new HashKVRequest(), options);
         await maintenance.DefragmentAsync(new DefragmentRequest(), options);
-        await PlainHttp.Get($"{server.Address}/readyz", Stop);
+        await PlainHttp.Get($"{server.Address}/readyz", Cancellation);
 
         var expiring = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 1 }, options);
         try
         {
             await kv.PutAsync(new PutRequest { Key = key, Lease = expiring.ID }, options);
-            Assert.True(await watch.ResponseStream.MoveNext(Stop));
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         }
         catch (RpcException exception) when (exception.StatusCode == StatusCode.NotFound)
         {
@@ -125,7 +125,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         List<ReleasedMetric> missing = [];
         try
         {
-            await Eventually.Holds("every released metric is exported", NoneIsMissing, TimeSpan.FromSeconds(30), Stop);
+            await Eventually.Holds("every released metric is exported", NoneIsMissing, TimeSpan.FromSeconds(30), Cancellation);
         }
         catch (TimeoutException)
         {
@@ -134,7 +134,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
 
         async Task<bool> NoneIsMissing()
         {
-            var exported = Parse(await PlainHttp.Get($"{server.Address}/metrics", Stop));
+            var exported = Parse(await PlainHttp.Get($"{server.Address}/metrics", Cancellation));
             missing = [.. expected.Where(metric => exported.TryGetValue(metric.Name, out var found)
                 ? found.Type != metric.Type || !found.Labels.IsSupersetOf(metric.Labels)
                 : metric.When == "always" || conditions.Contains(metric.When))];

@@ -19,11 +19,11 @@ public sealed class ReleasedRouteTests(EmbeddedServerFixture fixture) : IAsyncLi
         BaseAddress = new Uri(fixture.Server.Address),
     };
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     // Observe responds only when its election has a leader.
     public async ValueTask InitializeAsync() =>
-        await new KV.KVClient(fixture.Server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("election/leader") }, cancellationToken: Stop);
+        await new KV.KVClient(fixture.Server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("election/leader") }, cancellationToken: Cancellation);
 
     public ValueTask DisposeAsync()
     {
@@ -48,7 +48,7 @@ public sealed class ReleasedRouteTests(EmbeddedServerFixture fixture) : IAsyncLi
     public Task Every_HTTP_route_responds_with_its_released_status() => Assert.AllAsync(ReleasedList.Rows("http-routes.txt"), async row =>
     {
         using var request = new HttpRequestMessage(new HttpMethod(row[0]), row[2]) { Content = row.Length > 3 ? new StringContent(row[3]) : null };
-        using var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Stop);
+        using var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
         Assert.Equal(int.Parse(row[1], CultureInfo.InvariantCulture), (int)response.StatusCode);
     });
 

@@ -20,7 +20,7 @@ public sealed class ManyWatchersTests : IDisposable
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
     private readonly List<IDisposable> _streams = [];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     public void Dispose()
     {
@@ -38,7 +38,7 @@ public sealed class ManyWatchersTests : IDisposable
     {
         await using var server = TestSupport.Server.NotStarted(Product.Granary, "--engine=memory");
         server.Variables["DOTNET_GCHeapHardLimit"] = $"{192 << 20:x}";
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         var watchers = new List<Func<Task<string[]>>>();
         for (var i = 0; i < Watchers; i++)
         {
@@ -56,7 +56,7 @@ public sealed class ManyWatchersTests : IDisposable
         foreach (var value in values)
         {
             var put = new PutRequest { Key = Bytes("big"), Value = Bytes(value) };
-            await new KV.KVClient(server.Channel).PutAsync(put, deadline: DateTime.UtcNow + Extended, cancellationToken: Stop);
+            await new KV.KVClient(server.Channel).PutAsync(put, deadline: DateTime.UtcNow + Extended, cancellationToken: Cancellation);
         }
 
         foreach (var next in watchers)
@@ -64,7 +64,7 @@ public sealed class ManyWatchersTests : IDisposable
             var received = new List<string>();
             while (received.Count < values.Count)
             {
-                received.AddRange(await next().WaitAsync(Extended, Stop));
+                received.AddRange(await next().WaitAsync(Extended, Cancellation));
             }
 
             Assert.True(received.SequenceEqual(values));
@@ -76,22 +76,22 @@ public sealed class ManyWatchersTests : IDisposable
     [Fact]
     public async Task A_stalled_stream_is_ended_when_a_healthy_one_needs_its_memory()
     {
-        await using var server = await InProcessServer.Start(Stop, static options => options with { ResponseMemoryBytes = ValueBytes });
+        await using var server = await InProcessServer.Start(Cancellation, static options => options with { ResponseMemoryBytes = ValueBytes });
         var budget = server.Services.GetRequiredService<WatchBudget>();
         var stalled = await OverGrpc(new Watch.WatchClient(server.Channel), "stalled");
         var healthy = await OverGrpc(new Watch.WatchClient(server.Channel), "healthy");
         var value = ByteString.CopyFrom(new byte[ValueBytes]);
-        await server.Kv.PutAsync(new PutRequest { Key = Bytes("stalled"), Value = value }, cancellationToken: Stop);
-        await server.Kv.PutAsync(new PutRequest { Key = Bytes("healthy"), Value = value }, cancellationToken: Stop);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("stalled"), Value = value }, cancellationToken: Cancellation);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("healthy"), Value = value }, cancellationToken: Cancellation);
 
-        Assert.Equal(ValueBytes, Assert.Single(await healthy().WaitAsync(Generous, Stop)).Length);
-        await Eventually.Holds("the budget is free", () => Task.FromResult(budget.Bytes == 0), Generous, Stop);
+        Assert.Equal(ValueBytes, Assert.Single(await healthy().WaitAsync(Generous, Cancellation)).Length);
+        await Eventually.Holds("the budget is free", () => Task.FromResult(budget.Bytes == 0), Generous, Cancellation);
 
         // A client that reads within the grace period gets the event and the reason, and a later one a reset. Clients retry after both.
         var failure = await Assert.ThrowsAsync<RpcException>(async () =>
         {
-            await stalled().WaitAsync(Generous, Stop);
-            await stalled().WaitAsync(Generous, Stop);
+            await stalled().WaitAsync(Generous, Cancellation);
+            await stalled().WaitAsync(Generous, Cancellation);
         });
         Assert.Contains(failure.StatusCode, (StatusCode[])[StatusCode.Unavailable, StatusCode.Internal]);
     }
@@ -102,7 +102,7 @@ public sealed class ManyWatchersTests : IDisposable
     public async Task A_paused_etcdctl_resumes_its_watch_after_its_stream_was_ended()
     {
         const int Puts = 20;
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory", "--answer-memory-bytes=100000");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=100000");
         var healthy = await OverGrpc(new Watch.WatchClient(server.Channel), "key");
         using var paused = Tool.StartEtcdctl(server, "watch", "key");
         try
@@ -114,8 +114,8 @@ public sealed class ManyWatchersTests : IDisposable
             for (var i = 0; i < Puts; i++)
             {
                 var put = new PutRequest { Key = Bytes("key"), Value = Bytes($"{i}".PadRight(60_000)) };
-                await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Stop);
-                await healthy().WaitAsync(Generous, Stop);
+                await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Cancellation);
+                await healthy().WaitAsync(Generous, Cancellation);
             }
 
             await AwaitWatchers(1);
@@ -125,7 +125,7 @@ public sealed class ManyWatchersTests : IDisposable
             {
                 foreach (var expected in (string[])["PUT", "key", $"{i}"])
                 {
-                    Assert.Equal(expected, (await paused.StandardOutput.ReadLineAsync(Stop).AsTask().WaitAsync(Generous, Stop))?.TrimEnd());
+                    Assert.Equal(expected, (await paused.StandardOutput.ReadLineAsync(Cancellation).AsTask().WaitAsync(Generous, Cancellation))?.TrimEnd());
                 }
             }
         }
@@ -136,16 +136,16 @@ public sealed class ManyWatchersTests : IDisposable
 
         Task AwaitWatchers(int count) => Eventually.Holds(
             $"there are {count} watchers",
-            async () => await RaftGroup.Metric(server, "etcd_debugging_mvcc_watcher_total", Stop) == count,
+            async () => await RaftGroup.Metric(server, "etcd_debugging_mvcc_watcher_total", Cancellation) == count,
             Generous,
-            Stop);
+            Cancellation);
     }
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_slow_stream_keeps_its_memory_for_as_long_as_its_client_reads()
     {
-        await using var server = await InProcessServer.Start(Stop, static options => options with { ResponseMemoryBytes = ValueBytes });
+        await using var server = await InProcessServer.Start(Cancellation, static options => options with { ResponseMemoryBytes = ValueBytes });
         var budget = server.Services.GetRequiredService<WatchBudget>();
         using var http2 = Channels.RawHttp2(server.Address);
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("slow") } };
@@ -156,27 +156,27 @@ public sealed class ManyWatchersTests : IDisposable
             Content = new ByteArrayContent([0, 0, 0, 0, (byte)create.CalculateSize(), .. create.ToByteArray()]),
         };
         request.Content.Headers.ContentType = new("application/grpc");
-        using var response = await http2.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Stop);
-        var slow = await response.Content.ReadAsStreamAsync(Stop);
+        using var response = await http2.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
+        var slow = await response.Content.ReadAsStreamAsync(Cancellation);
         var waiting = await OverGrpc(new Watch.WatchClient(server.Channel), "waiting");
         var value = ByteString.CopyFrom(new byte[ValueBytes]);
-        await server.Kv.PutAsync(new PutRequest { Key = Bytes("slow"), Value = value }, cancellationToken: Stop);
-        await server.Kv.PutAsync(new PutRequest { Key = Bytes("waiting"), Value = value }, cancellationToken: Stop);
-        await Eventually.Holds("a stream waits", () => Task.FromResult(budget.HasWaiters), Generous, Stop);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("slow"), Value = value }, cancellationToken: Cancellation);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("waiting"), Value = value }, cancellationToken: Cancellation);
+        await Eventually.Holds("a stream waits", () => Task.FromResult(budget.HasWaiters), Generous, Cancellation);
 
         // The one response takes several times as long as a stream may stall.
         var part = new byte[ValueBytes / 50];
         for (var read = 0; read < ValueBytes; read += part.Length)
         {
-            await slow.ReadExactlyAsync(part, Stop);
-            await Task.Delay(TimeSpan.FromMilliseconds(300), Stop);
+            await slow.ReadExactlyAsync(part, Cancellation);
+            await Task.Delay(TimeSpan.FromMilliseconds(300), Cancellation);
         }
 
-        Assert.Equal(ValueBytes, Assert.Single(await waiting().WaitAsync(Generous, Stop)).Length);
+        Assert.Equal(ValueBytes, Assert.Single(await waiting().WaitAsync(Generous, Cancellation)).Length);
 
         // An evicted stream may finish its response, but gets no further one.
-        await server.Kv.PutAsync(new PutRequest { Key = Bytes("slow"), Value = value }, cancellationToken: Stop);
-        await slow.ReadExactlyAsync(part, Stop).AsTask().WaitAsync(Generous, Stop);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("slow"), Value = value }, cancellationToken: Cancellation);
+        await slow.ReadExactlyAsync(part, Cancellation).AsTask().WaitAsync(Generous, Cancellation);
     }
 
     private static string[] ValuesIn(string json)
@@ -188,12 +188,12 @@ public sealed class ManyWatchersTests : IDisposable
     // Each of these creates a watcher, and returns the function that reads the values of its next response.
     private async Task<Func<Task<string[]>>> OverGrpc(Watch.WatchClient client, string key)
     {
-        var call = Own(client.Watch(cancellationToken: Stop));
-        await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes(key) } }, Stop);
-        Assert.True(await call.ResponseStream.MoveNext(Stop));
+        var call = Own(client.Watch(cancellationToken: Cancellation));
+        await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes(key) } }, Cancellation);
+        Assert.True(await call.ResponseStream.MoveNext(Cancellation));
         return async () =>
         {
-            Assert.True(await call.ResponseStream.MoveNext(Stop));
+            Assert.True(await call.ResponseStream.MoveNext(Cancellation));
             return [.. call.ResponseStream.Current.Events.Select(static put => put.Kv.Value.ToStringUtf8())];
         };
     }
@@ -201,22 +201,22 @@ public sealed class ManyWatchersTests : IDisposable
     private async Task<Func<Task<string[]>>> OverJson(string address)
     {
         var lines = await Lines(new(HttpMethod.Post, $"{address}/v3/watch") { Content = new StringContent(CreateRequest) });
-        await lines.ReadLineAsync(Stop);
-        return async () => ValuesIn((await lines.ReadLineAsync(Stop))!);
+        await lines.ReadLineAsync(Cancellation);
+        return async () => ValuesIn((await lines.ReadLineAsync(Cancellation))!);
     }
 
     private async Task<Func<Task<string[]>>> OverWebSocket(string endpoint)
     {
         var socket = Own(new ClientWebSocket { Options = { Proxy = null } });
-        await socket.ConnectAsync(new Uri($"ws://{endpoint}/v3/watch"), Stop);
-        await socket.SendAsync(Encoding.UTF8.GetBytes(CreateRequest), WebSocketMessageType.Text, endOfMessage: true, Stop);
+        await socket.ConnectAsync(new Uri($"ws://{endpoint}/v3/watch"), Cancellation);
+        await socket.SendAsync(Encoding.UTF8.GetBytes(CreateRequest), WebSocketMessageType.Text, endOfMessage: true, Cancellation);
         await Receive();
         return async () => ValuesIn(await Receive());
 
         async Task<string> Receive()
         {
             using var message = new StreamReader(WebSocketStream.CreateReadableMessageStream(socket));
-            return await message.ReadToEndAsync(Stop);
+            return await message.ReadToEndAsync(Cancellation);
         }
     }
 
@@ -226,7 +226,7 @@ public sealed class ManyWatchersTests : IDisposable
         var lines = await Lines(new HttpRequestMessage(HttpMethod.Get, $"{address}/kv/big?watch"));
         return async () =>
         {
-            while (await lines.ReadLineAsync(Stop) is { } line)
+            while (await lines.ReadLineAsync(Cancellation) is { } line)
             {
                 if (line.StartsWith(Data, StringComparison.Ordinal))
                 {
@@ -240,8 +240,8 @@ public sealed class ManyWatchersTests : IDisposable
 
     private async Task<StreamReader> Lines(HttpRequestMessage request)
     {
-        var response = Own(await _http.SendAsync(Own(request), HttpCompletionOption.ResponseHeadersRead, Stop));
-        return Own(new StreamReader(await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(Stop), bufferSize: 32 << 10));
+        var response = Own(await _http.SendAsync(Own(request), HttpCompletionOption.ResponseHeadersRead, Cancellation));
+        return Own(new StreamReader(await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(Cancellation), bufferSize: 32 << 10));
     }
 
     private T Own<T>(T stream)

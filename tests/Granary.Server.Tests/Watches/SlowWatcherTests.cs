@@ -12,12 +12,12 @@ public sealed class SlowWatcherTests
     private const int ValueBytes = 100_000;
     private const long MaxBytesAboveIdle = 320L << 20;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Unread_events_are_not_buffered_and_are_delivered_later()
     {
-        await using var server = await ServerMemory.Start(Stop);
+        await using var server = await ServerMemory.Start(Cancellation);
         var kv = new KV.KVClient(server.Channel);
 
         // First fills the buffers of the store and the log, which have their own bounds.
@@ -26,10 +26,10 @@ public sealed class SlowWatcherTests
         ServerMemory.ForgetPeak(server);
 
         using var channel = Channels.To(server.Address);
-        using var call = new Watch.WatchClient(channel).Watch(cancellationToken: Stop);
+        using var call = new Watch.WatchClient(channel).Watch(cancellationToken: Cancellation);
         await call.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("key"), RangeEnd = Bytes("kez") } }, Stop);
-        Assert.True(await call.ResponseStream.MoveNext(Stop));
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("key"), RangeEnd = Bytes("kez") } }, Cancellation);
+        Assert.True(await call.ResponseStream.MoveNext(Cancellation));
         Assert.True(call.ResponseStream.Current.Created);
         await PutAll("key");
 
@@ -39,7 +39,7 @@ public sealed class SlowWatcherTests
         var last = 0L;
         while (told.Count < Puts)
         {
-            Assert.True(await call.ResponseStream.MoveNext(Stop));
+            Assert.True(await call.ResponseStream.MoveNext(Cancellation));
             foreach (var change in call.ResponseStream.Current.Events)
             {
                 Assert.True(change.Kv.ModRevision > last);
@@ -52,7 +52,7 @@ public sealed class SlowWatcherTests
 
         async Task PutAll(string prefix) => await Parallel.ForEachAsync(
             Enumerable.Range(0, Puts),
-            new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = Stop },
+            new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = Cancellation },
             async (number, stop) =>
             {
                 var value = new byte[ValueBytes];

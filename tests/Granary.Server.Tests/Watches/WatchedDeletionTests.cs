@@ -20,24 +20,24 @@ public sealed class WatchedDeletionTests
 
     private static readonly int Keys = int.Parse(Environment.GetEnvironmentVariable("GRANARY_DELETED_KEYS") ?? "1000000", CultureInfo.InvariantCulture);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Watchers_receive_every_key_in_fragments_and_memory_stays_bounded(bool isOfLease)
     {
-        await using var server = await ServerMemory.Start(Stop, "--max-txn-ops=128");
+        await using var server = await ServerMemory.Start(Cancellation, "--max-txn-ops=128");
         var kv = new KV.KVClient(server.Channel);
         var lease = isOfLease ? 7 : 0;
         if (isOfLease)
         {
-            await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = lease, TTL = 3600 }, cancellationToken: Stop);
+            await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = lease, TTL = 3600 }, cancellationToken: Cancellation);
         }
 
         await Parallel.ForEachAsync(
             Enumerable.Range(0, Keys / PutsPerTxn),
-            new ParallelOptions { MaxDegreeOfParallelism = 64, CancellationToken = Stop },
+            new ParallelOptions { MaxDegreeOfParallelism = 64, CancellationToken = Cancellation },
             async (part, stop) =>
             {
                 var txn = new TxnRequest();
@@ -50,7 +50,7 @@ public sealed class WatchedDeletionTests
             });
         var there = Keys / PutsPerTxn * PutsPerTxn;
 
-        using var call = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
+        using var call = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
         await Create(new WatchCreateRequest { Key = Key(0), RangeEnd = Key(100_000_000), Fragment = true });
         await Create(new WatchCreateRequest { Key = Key(there - 5), RangeEnd = Key(100_000_000), Fragment = true, PrevKv = true });
         for (var i = 0; i < WatchersElsewhere; i++)
@@ -59,16 +59,16 @@ public sealed class WatchedDeletionTests
         }
 
         // First fills the store's cache, which has its own bound.
-        Assert.Equal(there, (await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = Key(100_000_000), CountOnly = true }, cancellationToken: Stop)).Count);
+        Assert.Equal(there, (await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = Key(100_000_000), CountOnly = true }, cancellationToken: Cancellation)).Count);
         var idle = ServerMemory.Resident(server);
         ServerMemory.ForgetPeak(server);
         var start = Stopwatch.GetTimestamp();
         var revision = isOfLease
-            ? (await new Lease.LeaseClient(server.Channel).LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Stop)).Header.Revision
-            : (await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(100_000_000) }, cancellationToken: Stop)).Header.Revision;
-        await kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellationToken: Stop);
-        var after = (await kv.PutAsync(new PutRequest { Key = Bytes("elsewhere/1") }, cancellationToken: Stop)).Header.Revision;
-        await kv.CompactAsync(new CompactionRequest { Revision = after }, cancellationToken: Stop);
+            ? (await new Lease.LeaseClient(server.Channel).LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Cancellation)).Header.Revision
+            : (await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(100_000_000) }, cancellationToken: Cancellation)).Header.Revision;
+        await kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellationToken: Cancellation);
+        var after = (await kv.PutAsync(new PutRequest { Key = Bytes("elsewhere/1") }, cancellationToken: Cancellation)).Header.Revision;
+        await kv.CompactAsync(new CompactionRequest { Revision = after }, cancellationToken: Cancellation);
 
         var told = 0L;
         var fragments = 0;
@@ -77,7 +77,7 @@ public sealed class WatchedDeletionTests
         var (isWhole, isSmallWhole) = (false, false);
         while (!isWhole || !isSmallWhole || others.Count == 0)
         {
-            Assert.True(await call.ResponseStream.MoveNext(Stop), "the watch ended");
+            Assert.True(await call.ResponseStream.MoveNext(Cancellation), "the watch ended");
             var response = call.ResponseStream.Current;
             Assert.False(response.Canceled, $"{response} after {told} events and {Stopwatch.GetElapsedTime(start)}");
             if (response.WatchId > 1)
@@ -116,8 +116,8 @@ public sealed class WatchedDeletionTests
 
         async Task Create(WatchCreateRequest request)
         {
-            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request }, Stop);
-            Assert.True(await call.ResponseStream.MoveNext(Stop));
+            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request }, Cancellation);
+            Assert.True(await call.ResponseStream.MoveNext(Cancellation));
             Assert.True(call.ResponseStream.Current.Created);
         }
     }

@@ -16,7 +16,7 @@ public sealed class BoltFileTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public void What_is_written_is_read_back() => BoltContents.Any.Seeded().Sample(
+    public void Written_data_is_read_back() => BoltContents.Any.Seeded().Sample(
         contents =>
         {
             var path = NewPath();
@@ -72,7 +72,7 @@ public sealed class BoltFileTests : IDisposable
         }, iter: 10);
 
     [Fact]
-    public void A_page_that_leads_back_to_itself_is_refused()
+    public void A_page_that_refers_back_to_itself_is_refused()
     {
         var contents = new BoltContents { ["large"] = Records(500) };
         var bytes = contents.Write();
@@ -111,7 +111,7 @@ public sealed class BoltFileTests : IDisposable
     }
 
     [Fact]
-    public void A_freelist_is_looked_at_but_not_needed()
+    public void A_freelist_is_checked_but_not_required()
     {
         var contents = new BoltContents { ["large"] = Records(500) };
         var bytes = contents.Write().Concat(new byte[PageBytes]).ToArray();

@@ -10,7 +10,7 @@ public sealed class ReleasedSubscriptionsTests
     public static TheoryData<string> Releases =>
         [.. Fixture.All.Where(static fixture => fixture.Name == Fixture.Subscriptions).Select(static fixture => fixture.Release)];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [MemberData(nameof(Releases))]
@@ -20,15 +20,15 @@ public sealed class ReleasedSubscriptionsTests
         await using var server = TestSupport.Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
         fixture.ExtractTo(server.Home);
         server.Program = EntryPoint.Program;
-        await server.StartAgain(Stop);
+        await server.StartAgain(Cancellation);
         await using var store = new GranaryClient(server.Address);
 
-        await store.DeleteAsync("failing", cancellationToken: Stop);
-        await SubscriptionsFixture.AwaitDelivery(store, SubscriptionsFixture.Pending[^1], Stop);
+        await store.DeleteAsync("failing", cancellationToken: Cancellation);
+        await SubscriptionsFixture.AwaitDelivery(store, SubscriptionsFixture.Pending[^1], Cancellation);
 
         foreach (var journal in SubscriptionsFixture.Grains.Select(static grain => $"journal/{grain}/"))
         {
-            var entries = (await store.RangeAsync(KeyRange.Prefix(journal), cancellationToken: Stop)).KeyValues;
+            var entries = (await store.RangeAsync(KeyRange.Prefix(journal), cancellationToken: Cancellation)).KeyValues;
             var delivered = entries.OrderBy(static entry => entry.CreateRevision).Select(entry => $"{entry.Key}"[journal.Length..]);
             Assert.Equal(fixture.ExpectedContent(), delivered);
 

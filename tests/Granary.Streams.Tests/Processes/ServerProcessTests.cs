@@ -15,14 +15,14 @@ public sealed partial class ServerProcessTests
 
     private readonly List<string> _written = [];
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
     public async Task A_client_of_a_plain_server_stores_nothing_and_misses_nothing_when_the_server_is_killed()
     {
         var gateway = NewGateway();
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, $"--listen-orleans-url=http://{gateway}");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, $"--listen-orleans-url=http://{gateway}");
         await using var store = new GranaryClient(server.Address);
         await using var client = await Connect([gateway], "granary");
         var (live, late) = (new Recorder(), new Recorder());
@@ -30,13 +30,13 @@ public sealed partial class ServerProcessTests
         await Write(store, 3);
         await live.Receives(_written);
 
-        await server.Kill(Stop);
-        await server.StartAgain(Stop);
+        await server.Kill(Cancellation);
+        await server.StartAgain(Cancellation);
         await Write(store, 3);
         await live.Receives(_written);
-        Assert.Equal(1 + _written.Count, (await store.GetStatusAsync(Stop)).Revision);
+        Assert.Equal(1 + _written.Count, (await store.GetStatusAsync(Cancellation)).Revision);
 
-        await store.CompactAsync(7, cancellationToken: Stop);
+        await store.CompactAsync(7, cancellationToken: Cancellation);
         await StreamOf(client).SubscribeAsync(late, new RevisionToken(2));
         await late.Receives("compacted to 7", _written[^1]);
     }
@@ -55,7 +55,7 @@ public sealed partial class ServerProcessTests
             options.Endpoints.Add(member.Address);
         }
 
-        await group.StartAll(Stop);
+        await group.StartAll(Cancellation);
         await using var store = new GranaryClient(options);
         await using var client = await Connect([.. gateways], await ClusterIdOf(group));
         var recorder = new Recorder();
@@ -64,16 +64,16 @@ public sealed partial class ServerProcessTests
         await Task.WhenAll(grains[1..].Select(grain => client.Grains.GetGrain<IJournalGrain>(grain).Subscribe(Prefix)));
 
         await Write(store, 20);
-        await (await group.AwaitLeader(Generous, Stop)).Kill(Stop);
+        await (await group.AwaitLeader(Generous, Cancellation)).Kill(Cancellation);
         await Write(store, 20);
         await AllAreDelivered();
 
         // These events are unacknowledged when the members die, and nothing but the provider activates the grains afterwards.
-        await Retry(() => store.PutAsync("failing", "", cancellationToken: Stop));
+        await Retry(() => store.PutAsync("failing", "", cancellationToken: Cancellation));
         await Write(store, 10);
-        await Task.WhenAll(group.Servers.Where(static member => member.IsRunning).Select(static member => member.Kill(Stop)));
-        await group.StartAll(Stop);
-        await Retry(() => store.DeleteAsync("failing", cancellationToken: Stop));
+        await Task.WhenAll(group.Servers.Where(static member => member.IsRunning).Select(static member => member.Kill(Cancellation)));
+        await group.StartAll(Cancellation);
+        await Retry(() => store.DeleteAsync("failing", cancellationToken: Cancellation));
         await AllAreDelivered();
 
         async Task AllAreDelivered()
@@ -81,8 +81,8 @@ public sealed partial class ServerProcessTests
             foreach (var journal in grains.Select(static grain => $"journal/{grain}/"))
             {
                 var last = journal + _written[^1];
-                await Eventually.Holds(last, async () => await Retry(() => store.GetAsync(last, Stop)) is not null, Extended, Stop);
-                var entries = (await Retry(() => store.RangeAsync(KeyRange.Prefix(journal), cancellationToken: Stop))).KeyValues;
+                await Eventually.Holds(last, async () => await Retry(() => store.GetAsync(last, Cancellation)) is not null, Extended, Cancellation);
+                var entries = (await Retry(() => store.RangeAsync(KeyRange.Prefix(journal), cancellationToken: Cancellation))).KeyValues;
                 Assert.Equal(_written, entries.OrderBy(static one => one.CreateRevision).Select(one => $"{one.Key}"[journal.Length..]));
             }
 
@@ -103,13 +103,13 @@ public sealed partial class ServerProcessTests
         ];
         await using MemberGroup group = engine == ClusterEngine.Raft
             ? new RaftGroup(Product.Granary, flags)
-            : await PostgresGroup.Start(0, hasWires: false, diskMebibytes: null, Stop, flags);
+            : await PostgresGroup.Start(0, hasWires: false, diskMebibytes: null, Cancellation, flags);
         var members = group is PostgresGroup shared ? [shared.PrepareJoiner(), shared.PrepareJoiner()] : ((RaftGroup)group).Prepare(2);
         IPEndPoint[] gateways = [NewGateway(), NewGateway()];
         await Task.WhenAll(members.Zip(gateways, static (member, gateway) =>
         {
             member.Flags.Add($"--listen-orleans-url=http://{gateway}");
-            return member.StartAgain(Stop);
+            return member.StartAgain(Cancellation);
         }));
         await using var store = new GranaryClient(members[0].Address);
         await using var first = await Connect(gateways[..1], await ClusterIdOf(group));
@@ -135,7 +135,7 @@ public sealed partial class ServerProcessTests
         for (var i = 0; i < count; i++)
         {
             var key = Prefix + _written.Count;
-            await Retry(() => store.Txn().If(When.IsMissing(key)).Then(Op.Put(key, "")).CommitAsync(Stop));
+            await Retry(() => store.Txn().If(When.IsMissing(key)).Then(Op.Put(key, "")).CommitAsync(Cancellation));
             _written.Add(key);
         }
     }
@@ -144,7 +144,7 @@ public sealed partial class ServerProcessTests
     {
         var (delay, start) = (TimeSpan.FromMilliseconds(100), TimeProvider.System.GetTimestamp());
         return new Replication.Backoff(delay, delay).Retry<T, GranaryException>(
-            call, _ => TimeProvider.System.GetElapsedTime(start) < Extended, TimeProvider.System, Stop);
+            call, _ => TimeProvider.System.GetElapsedTime(start) < Extended, TimeProvider.System, Cancellation);
     }
 
     private static async Task<string> ClusterIdOf(MemberGroup group)
