@@ -124,7 +124,8 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <inheritdoc/>
     public async Task<TimeSpan?> RenewLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
     {
-        var renewed = await _calls.Invoke(UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = leaseId }, cancellationToken).ConfigureAwait(false);
+        var renewed = await _calls.Invoke(UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = leaseId }, cancellationToken)
+            .ConfigureAwait(false);
         return renewed.TTL > 0 ? TimeSpan.FromSeconds(renewed.TTL) : null;
     }
 
@@ -145,15 +146,20 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <inheritdoc/>
     public async Task<LeaseStatus?> GetLeaseAsync(long leaseId, bool withKeys = false, CancellationToken cancellationToken = default)
     {
-        var response = await _calls.Invoke(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = leaseId, Keys = withKeys }, cancellationToken).ConfigureAwait(false);
+        var response = await _calls.Invoke(
+            UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = leaseId, Keys = withKeys },
+            cancellationToken).ConfigureAwait(false);
         return response.TTL < 0
             ? null
             : new LeaseStatus(leaseId, TimeSpan.FromSeconds(response.TTL), TimeSpan.FromSeconds(response.GrantedTTL), [.. response.Keys.Select(Bytes.Of)]);
     }
 
     /// <inheritdoc/>
-    public async Task<IReadOnlyList<long>> ListLeasesAsync(CancellationToken cancellationToken = default) =>
-        [.. (await _calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken).ConfigureAwait(false)).Leases.Select(static lease => lease.ID)];
+    public async Task<IReadOnlyList<long>> ListLeasesAsync(CancellationToken cancellationToken = default)
+    {
+        var response = await _calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken).ConfigureAwait(false);
+        return [.. response.Leases.Select(static lease => lease.ID)];
+    }
 
     /// <inheritdoc/>
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> SnapshotAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
@@ -187,7 +193,8 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
         var sentAt = _leaseTime.GetTimestamp();
         try
         {
-            var granted = TimeSpan.FromSeconds((await _calls.Invoke(UnaryMethods.LeaseGrant, request, cancellationToken).ConfigureAwait(false)).TTL);
+            var granted = TimeSpan.FromSeconds(
+                (await _calls.Invoke(UnaryMethods.LeaseGrant, request, cancellationToken).ConfigureAwait(false)).TTL);
             if (_leaseTime.GetElapsedTime(sentAt) < granted / 3)
             {
                 return (request.ID, granted, sentAt);

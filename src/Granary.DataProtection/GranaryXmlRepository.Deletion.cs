@@ -19,7 +19,9 @@ internal sealed partial class GranaryXmlRepository : IDeletableXmlRepository
             {
                 // An element that was rewritten since it was read stays, and the interface then forbids deleting later ones. One that is already gone counts as deleted.
                 var key = element.KeyValue.Key;
-                var result = Wait(() => client.Txn().If(When.ModRevision(key) == element.KeyValue.ModRevision).Then(Op.Delete(key)).Else(Op.Range(key)).CommitAsync());
+                var result = Wait(
+                    () => client.Txn().If(When.ModRevision(key) == element.KeyValue.ModRevision).Then(Op.Delete(key)).Else(Op.Range(key))
+                        .CommitAsync());
                 if (!result.HasSucceeded && result.Results[0].Range!.KeyValues.Count > 0)
                 {
                     return false;

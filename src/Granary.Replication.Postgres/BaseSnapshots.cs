@@ -79,7 +79,7 @@ internal sealed partial class BaseSnapshots : IDisposable
         if (_behind is null)
         {
             using var session = _database.Connect();
-            Invoke(session);
+            ReadBacklog(session);
         }
 
         var isDue = _behind!.Value.Bytes + _duty.SeenBytes - _behind.Value.Seen >= _options.SnapshotIntervalBytes(_replica.Store.SizeBytes);
@@ -102,19 +102,19 @@ internal sealed partial class BaseSnapshots : IDisposable
             return false;
         }
 
-        Invoke(session);
+        ReadBacklog(session);
         if (writesSnapshot && IsDue())
         {
             _hasObsoleteSegments = true;
             Make(session, writer);
-            Invoke(session);
+            ReadBacklog(session);
         }
 
         _hasObsoleteSegments = _hasObsoleteSegments && !writer.Reclaim();
         return true;
     }
 
-    private void Invoke(PostgresSession session)
+    private void ReadBacklog(PostgresSession session)
     {
         var seen = _duty.SeenBytes;
         _behind = (PostgresSnapshots.BytesSinceNewest(session, _database, _stopping.Token), seen);

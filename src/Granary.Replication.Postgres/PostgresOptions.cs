@@ -9,10 +9,10 @@ public sealed record PostgresOptions
     public required string ConnectionString { get; init; }
 
     /// <summary>The schema that holds the tables. Each store in a database has its own.</summary>
-    public string Schema { get; init; } = "granary";
+    public string Schema { get; init; } = EngineDefaults.PostgresSchema;
 
     /// <summary>The minimum size of the records between two base snapshots.</summary>
-    public long SnapshotBytes { get; init; } = 64 << 20;
+    public long SnapshotBytes { get; init; } = EngineDefaults.PostgresSnapshotBytes;
 
     /// <summary>The size of the records after which the next base snapshot of a store is due.</summary>
     public long SnapshotIntervalBytes(long storeBytes) => Math.Max(SnapshotBytes, storeBytes / 2);

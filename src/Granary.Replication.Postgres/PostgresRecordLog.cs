@@ -111,7 +111,8 @@ public sealed class PostgresRecordLog : IRecordLog
 
                 // A database that acknowledges heartbeats is slow and gets more time. Waiting longer for any other would delay the switch to a new primary.
                 timeout = _leadership.IsDatabaseResponsive ? Math.Min(timeout * 2, LongestTimeoutSeconds) : firstTimeout;
-                Task.Delay(RetryInterval, _leadership.TermEnded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
+                Task.Delay(RetryInterval, _leadership.TermEnded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter()
+                    .GetResult();
             }
             catch (Exception exception) when (exception is not LogFailedException)
             {

@@ -158,7 +158,8 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
                 var last = _member.Log.Base;
                 var needed = EntryPayload.LastRecordOf(last);
                 _member.Fetcher.Load(store, cancellationToken);
-                return last.Index > 0 && _member.Fetcher.Require(needed, _member.Contact.Leader.MemberId) && _member.Stored.Durable >= needed && isSettled;
+                return last.Index > 0 && _member.Fetcher.Require(needed, _member.Contact.Leader.MemberId)
+                    && _member.Stored.Durable >= needed && isSettled;
             },
             cancellationToken);
     }

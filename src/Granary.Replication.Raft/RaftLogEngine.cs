@@ -82,7 +82,8 @@ internal sealed partial class RaftLogEngine(
                 _isFollowing = false;
                 Log.Leads(logger, won.Term.Number.Value);
                 return new ServedTerm(won, raftLeader, lifetime, termEnded =>
-                    new RaftRecordLog(won.Term, published, witnesses, new RecordIndex(replica.State.AppliedIndex), log.MaxPayloadBytes, termEnded));
+                    new RaftRecordLog(
+                        won.Term, published, witnesses, new RecordIndex(replica.State.AppliedIndex), log.MaxPayloadBytes, termEnded));
             }
 
             TrackLeader();
@@ -141,7 +142,8 @@ internal sealed partial class RaftLogEngine(
         WonTerm won, RaftLeader raftLeader, EngineLifetime lifetime, Func<CancellationToken, IRecordLog> openLog)
         : ILeaderTerm
     {
-        private readonly CancellationTokenSource _termEnded = CancellationTokenSource.CreateLinkedTokenSource(won.Term.TermEnded, lifetime.Ended);
+        private readonly CancellationTokenSource _termEnded = CancellationTokenSource.CreateLinkedTokenSource(
+            won.Term.TermEnded, lifetime.Ended);
         private bool _isDisposed;
 
         public long Number => won.Term.Number.Value;

@@ -39,7 +39,8 @@ public static class RaftMetrics
     private static Measurement<long> Of(ulong member, long value) =>
         new(value, new KeyValuePair<string, object?>("member", member.ToString("x", CultureInfo.InvariantCulture)));
 
-    private static IEnumerable<Measurement<long>> OfOthers(RaftMember member, Func<WonTerm, ulong, long> value) => member.RaftLeader.Won is not { } won ? [] :
+    private static IEnumerable<Measurement<long>> OfOthers(RaftMember member, Func<WonTerm, ulong, long> value) =>
+        member.RaftLeader.Won is not { } won ? [] :
         from row in member.View.Known.Members
         where row.Id != member.Id
         select Of(row.Id, value(won, row.Id));

@@ -16,7 +16,8 @@ namespace Granary.Replication.Raft;
 /// <param name="maxPayloadBytes">The size limit of an entry.</param>
 /// <param name="termEnded">Canceled when appends must fail.</param>
 internal sealed class RaftRecordLog(
-    RaftTerm term, PublishedIndex published, WitnessLogs witnesses, RecordIndex lastRecord, int maxPayloadBytes, CancellationToken termEnded) : IRecordLog
+    RaftTerm term, PublishedIndex published, WitnessLogs witnesses, RecordIndex lastRecord, int maxPayloadBytes,
+    CancellationToken termEnded) : IRecordLog
 {
     // An entry must reach the followers within the election timeout.
     private const int EntryBytes = 2 << 20;

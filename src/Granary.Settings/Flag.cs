@@ -5,7 +5,7 @@ namespace Granary.Settings;
 /// <param name="ValueName">The placeholder for the value in the help, such as FILE; empty for a boolean flag.</param>
 /// <param name="Help">The description, with the default.</param>
 /// <param name="Apply">Applies a value, or throws a <see cref="FormatException"/> that explains what is wrong with it.</param>
-/// <param name="IsLocal">Whether the flag is Granary's own, and unknown to etcd.</param>
+/// <param name="IsOwn">Whether the flag is Granary's own, and unknown to etcd.</param>
 /// <param name="IsValueOptional">Whether the flag may stand alone although it is not boolean.</param>
 /// <param name="IsRepeatable">Whether each occurrence adds a list of KEY=VALUE, which a file may write as a section.</param>
 internal sealed record Flag(
@@ -13,7 +13,7 @@ internal sealed record Flag(
     string ValueName,
     string Help,
     Func<ServerOptions, string, ServerOptions> Apply,
-    bool IsLocal = false,
+    bool IsOwn = false,
     bool IsValueOptional = false,
     bool IsRepeatable = false)
 {
@@ -29,7 +29,7 @@ internal sealed record Flag(
     public bool IsHidden => Name.StartsWith("experimental-", StringComparison.Ordinal);
 
     /// <summary>ETCD_DATA_DIR for etcd's data-dir, GRANARY_ENGINE for Granary's engine.</summary>
-    public string EnvironmentVariable => VariableOf(IsLocal ? "GRANARY_" : "ETCD_", Name);
+    public string EnvironmentVariable => VariableOf(IsOwn ? "GRANARY_" : "ETCD_", Name);
 
     public static string VariableOf(string prefix, string name) => prefix + name.ToUpperInvariant().Replace('-', '_');
 }

@@ -7,9 +7,9 @@ internal sealed record PostgresSettings
 {
     public string ConnectionString { get; init; } = "";
 
-    public string Schema { get; init; } = "granary";
+    public string Schema { get; init; } = EngineDefaults.PostgresSchema;
 
-    public long SnapshotBytes { get; init; } = 64 << 20;
+    public long SnapshotBytes { get; init; } = EngineDefaults.PostgresSnapshotBytes;
 
     public DurabilityChecks WaivedChecks { get; init; }
 }

@@ -1,3 +1,4 @@
+using Granary.Replication.Engines;
 using Founders = Granary.Replication.Engines.InitialCluster;
 
 namespace Granary.Settings;
@@ -26,7 +27,7 @@ internal sealed record RaftSettings
     public long TransferLogBytes => 4 * Math.Max(LogBytes, DefaultLogBytes);
 
     // Four times as much must not exceed a third of the heap.
-    private static long DefaultLogBytes => Math.Min(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
+    private static long DefaultLogBytes => Math.Min(EngineDefaults.RaftLogBytes, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
 
     public long? WitnessLogBytes { get; init; }
 

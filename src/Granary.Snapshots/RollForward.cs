@@ -107,7 +107,8 @@ public sealed class RollForward : IDisposable
 
     private void Preload()
     {
-        var keys = _group.SelectMany(static entry => EffectsOf(entry.Record)).Where(static effect => effect.PreviousModRevision != 0).Select(static effect => effect.KeyValue.Key).ToList();
+        var keys = _group.SelectMany(static entry => EffectsOf(entry.Record)).Where(static effect => effect.PreviousModRevision != 0)
+            .Select(static effect => effect.KeyValue.Key).ToList();
         keys.Sort(KeyComparer.Instance);
 
         // Only a view that has no write buffered before it can fill the cache.

@@ -28,7 +28,8 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
     {
         await using var store = await sample.Connect("store");
         var first = await store.PutAsync("watched", "first", cancellationToken: Cancellation);
-        await using var watch = store.WatchAsync(KeyRange.Prefix("watched"), new WatchOptions { StartRevision = first.Revision }, Cancellation).GetAsyncEnumerator(Cancellation);
+        await using var watch = store.WatchAsync(
+            KeyRange.Prefix("watched"), new WatchOptions { StartRevision = first.Revision }, Cancellation).GetAsyncEnumerator(Cancellation);
         Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(RunningSample.Timeout, Cancellation));
 
         var second = await store.PutAsync("watched", "second", cancellationToken: Cancellation);
@@ -66,7 +67,10 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
         string[] expected = ["service: KV/Put", "store: etcdserverpb.KV/Put", "store: write", "store: commit"];
         string[] spans = [];
         var error = await Record.ExceptionAsync(() => Eventually.Holds(
-            "the spans have arrived", async () => !expected.Except(spans = await Spans(dashboard, trace)).Any(), TimeSpan.FromSeconds(60), Cancellation));
+            "the spans have arrived",
+            async () => !expected.Except(spans = await Spans(dashboard, trace)).Any(),
+            TimeSpan.FromSeconds(60),
+            Cancellation));
         Assert.True(error is null, $"{error?.Message} The dashboard has: {string.Join(", ", spans)}");
     }
 
@@ -75,7 +79,9 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
     {
         var link = Assert.Single((await sample.Healthy("store")).Snapshot.Urls, static url => !url.IsInternal);
 
-        Assert.Equal(("Console", $"{await sample.App.GetConnectionStringAsync("store", Cancellation)}/console"), (link.DisplayProperties.DisplayName, link.Url));
+        Assert.Equal(
+            ("Console", $"{await sample.App.GetConnectionStringAsync("store", Cancellation)}/console"),
+            (link.DisplayProperties.DisplayName, link.Url));
         Assert.Contains("Granary", await PlainHttp.Get(link.Url, Cancellation), StringComparison.Ordinal);
     }
 
@@ -95,10 +101,14 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
     public async Task A_missing_program_fails_only_its_resource_and_logs_the_remedy()
     {
         var failed = await sample.App.ResourceNotifications
-            .WaitForResourceAsync("missing", static change => change.Snapshot.State?.Text == KnownResourceStates.FailedToStart, Cancellation).WaitAsync(RunningSample.Timeout, Cancellation);
+            .WaitForResourceAsync(
+                "missing", static change => change.Snapshot.State?.Text == KnownResourceStates.FailedToStart,
+                Cancellation).WaitAsync(RunningSample.Timeout, Cancellation);
 
         var lines = sample.App.Services.GetRequiredService<ResourceLoggerService>().WatchAsync(failed.ResourceId).SelectMany(static batch => batch);
-        Assert.True(await lines.AnyAsync(static line => line.Content.Contains("does not exist. Install Granary", StringComparison.Ordinal), Cancellation)
+        Assert.True(
+            await lines.AnyAsync(
+                static line => line.Content.Contains("does not exist. Install Granary", StringComparison.Ordinal), Cancellation)
             .AsTask().WaitAsync(TimeSpan.FromSeconds(30), Cancellation));
     }
 
@@ -154,6 +164,7 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
     {
         var result = await sample.App.ResourceCommands.ExecuteCommandAsync(name, command, Cancellation);
         Assert.True(result.Success, $"{command} {name}: {result.Message}");
-        await sample.App.ResourceNotifications.WaitForResourceAsync(name, states, Cancellation).WaitAsync(RunningSample.Timeout, Cancellation);
+        await sample.App.ResourceNotifications.WaitForResourceAsync(name, states, Cancellation)
+            .WaitAsync(RunningSample.Timeout, Cancellation);
     }
 }

@@ -156,7 +156,8 @@ public sealed class ClientTests(ClientTests.Store store) : IClassFixture<ClientT
     }
 
     private static async Task<(string Name, HealthStatus Status)[]> Health(IHost host) =>
-        [.. (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Cancellation)).Entries.Select(static entry => (entry.Key, entry.Value.Status)).Order()];
+        [.. (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(
+            Cancellation)).Entries.Select(static entry => (entry.Key, entry.Value.Status)).Order()];
 
     /// <summary>One server for all tests of the class.</summary>
     public sealed class Store : IAsyncLifetime

@@ -176,7 +176,8 @@ public sealed class ModelTests
     {
         await using var app = builder.ApplicationBuilder.Build();
         var result = await ExecutionConfigurationBuilder.Create(builder.Resource).WithArgumentsConfig().WithEnvironmentVariablesConfig()
-            .BuildAsync(builder.ApplicationBuilder.ExecutionContext, cancellationToken: Cancellation).WaitAsync(TimeSpan.FromSeconds(60), Cancellation);
+            .BuildAsync(builder.ApplicationBuilder.ExecutionContext, cancellationToken: Cancellation)
+            .WaitAsync(TimeSpan.FromSeconds(60), Cancellation);
         Assert.Null(result.Exception);
         return result;
     }

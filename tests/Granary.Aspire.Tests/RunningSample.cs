@@ -44,7 +44,8 @@ public sealed class RunningSample : IAsyncLifetime
 
     /// <summary>Waits until a resource is healthy, and fails as soon as it has exited.</summary>
     public Task<ResourceEvent> Healthy(string name) =>
-        App.ResourceNotifications.WaitForResourceHealthyAsync(name, WaitBehavior.StopOnResourceUnavailable, Cancellation).WaitAsync(Timeout, Cancellation);
+        App.ResourceNotifications.WaitForResourceHealthyAsync(name, WaitBehavior.StopOnResourceUnavailable, Cancellation)
+            .WaitAsync(Timeout, Cancellation);
 
     /// <summary>Connects to a server through Aspire's proxy.</summary>
     public async Task<GranaryClient> Connect(string name)

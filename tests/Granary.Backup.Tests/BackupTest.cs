@@ -18,7 +18,8 @@ public abstract class BackupTest : SnapshotTest
     protected string[] BackupFlags => [$"--backup-url={Url}", "--backup-interval=200ms"];
 
     protected static async Task<BackupStatusResponse> StatusOf(Server server) =>
-        await new BackupAdmin.BackupAdminClient(server.Channel).BackupStatusAsync(new BackupStatusRequest(), cancellationToken: Cancellation);
+        await new BackupAdmin.BackupAdminClient(server.Channel)
+            .BackupStatusAsync(new BackupStatusRequest(), cancellationToken: Cancellation);
 
     /// <summary>Waits until the backup can restore everything that the server has applied, and returns that revision.</summary>
     protected static async Task<long> BackedUp(Server server)
@@ -26,7 +27,11 @@ public abstract class BackupTest : SnapshotTest
         var status = new BackupStatusResponse();
         try
         {
-            await Eventually.Holds("the backup has caught up", async () => (status = await StatusOf(server)) is { LagSeconds: 0, Revision: > 0 }, Deadline, Cancellation);
+            await Eventually.Holds(
+                "the backup has caught up",
+                async () => (status = await StatusOf(server)) is { LagSeconds: 0, Revision: > 0 },
+                Deadline,
+                Cancellation);
         }
         catch (TimeoutException exception)
         {
@@ -37,7 +42,8 @@ public abstract class BackupTest : SnapshotTest
     }
 
     protected static Task Logs(Server server, string text) =>
-        Eventually.Holds($"the log has \"{text}\"", () => Task.FromResult(server.Log.Contains(text, StringComparison.Ordinal)), Deadline, Cancellation);
+        Eventually.Holds(
+            $"the log has \"{text}\"", () => Task.FromResult(server.Log.Contains(text, StringComparison.Ordinal)), Deadline, Cancellation);
 
     protected static void MustFail(Tool run, params string[] texts)
     {
@@ -55,7 +61,8 @@ public abstract class BackupTest : SnapshotTest
             try
             {
                 var put = new PutRequest { Key = Bytes($"key/{i % 500}"), Value = Google.Protobuf.ByteString.CopyFrom(System.Security.Cryptography.RandomNumberGenerator.GetBytes(valueBytes)) };
-                await new KV.KVClient(server().Channel).PutAsync(put, deadline: DateTime.UtcNow.AddSeconds(5), cancellationToken: Cancellation);
+                await new KV.KVClient(server().Channel)
+                    .PutAsync(put, deadline: DateTime.UtcNow.AddSeconds(5), cancellationToken: Cancellation);
             }
             catch (Exception exception) when (exception is RpcException or ObjectDisposedException)
             {
@@ -72,9 +79,11 @@ public abstract class BackupTest : SnapshotTest
     }
 
     /// <summary>Runs <c>granary backup</c> on this test's backup.</summary>
-    protected virtual Task<Tool> Backup(string command, params string[] arguments) => Tool.Granary(Cancellation, ["backup", command, Url, .. arguments]);
+    protected virtual Task<Tool> Backup(string command, params string[] arguments) =>
+        Tool.Granary(Cancellation, ["backup", command, Url, .. arguments]);
 
-    protected Task<Server> StartServer(params string[] flags) => Server.Start(Product.Granary, Cancellation, ["--engine=embedded", .. BackupFlags, .. flags]);
+    protected Task<Server> StartServer(params string[] flags) =>
+        Server.Start(Product.Granary, Cancellation, ["--engine=embedded", .. BackupFlags, .. flags]);
 
     /// <summary>Starts a server on a directory that was restored from the backup.</summary>
     protected async Task<Server> Restored(string[] arguments, params string[] flags)

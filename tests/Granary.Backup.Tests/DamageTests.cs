@@ -51,7 +51,11 @@ public sealed class DamageTests : BackupTest
         {
             await BackedUp(server);
             await Put(server, "a", "1");
-            await Eventually.Holds("a base has the key", () => Task.FromResult(Objects().Exists(static one => one is { IsBase: true, Revision: 2 })), Deadline, Cancellation);
+            await Eventually.Holds(
+                "a base has the key",
+                () => Task.FromResult(Objects().Exists(static one => one is { IsBase: true, Revision: 2 })),
+                Deadline,
+                Cancellation);
             await server.Stop(Cancellation);
         }
 
@@ -95,8 +99,13 @@ public sealed class DamageTests : BackupTest
         }
     }
 
-    private RestoreResult Restore(BackupReader reader, RestoreTarget target) => new BackupRestore(reader, reader.List(Cancellation).Histories[0], target)
-        .Into(new RocksStoreOptions { Directory = PathOf($"{Guid.NewGuid():N}") }, PathOf("base.db"), static (_, _) => static _ => { }, Cancellation);
+    private RestoreResult Restore(BackupReader reader, RestoreTarget target) =>
+        new BackupRestore(reader, reader.List(Cancellation).Histories[0], target)
+        .Into(
+            new RocksStoreOptions { Directory = PathOf($"{Guid.NewGuid():N}") },
+            PathOf("base.db"),
+            static (_, _) => static _ => { },
+            Cancellation);
 
     // Returns the stopped server.
     private async Task<Server> WriteBackup(string[] flags)

@@ -53,7 +53,11 @@ public sealed class FaultTests : BackupTest
             await leader.Kill(Cancellation);
             var next = await group.AwaitLeader(Deadline, Cancellation);
             var revision = (await StatusOf(next)).Header.Revision;
-            await Eventually.Holds("the next leader has continued the backup", async () => (await StatusOf(next)).Revision >= revision, Deadline, Cancellation);
+            await Eventually.Holds(
+                "the next leader has continued the backup",
+                async () => (await StatusOf(next)).Revision >= revision,
+                Deadline,
+                Cancellation);
             await group.Mend(Cancellation);
         }
 
@@ -76,7 +80,11 @@ public sealed class FaultTests : BackupTest
             await Put(server, "a", new string('v', 300_000));
         }
 
-        await Eventually.Holds("the status reports the failure", async () => await StatusOf(server) is { Errors.Count: > 0, LagSeconds: > 0.2, Revision: 2 }, Deadline, Cancellation);
+        await Eventually.Holds(
+            "the status reports the failure",
+            async () => await StatusOf(server) is { Errors.Count: > 0, LagSeconds: > 0.2, Revision: 2 },
+            Deadline,
+            Cancellation);
         var status = await Tool.Granary(Cancellation, "status", "--endpoints", server.Endpoint);
         MustSucceed(status);
         Assert.Contains("has disappeared", status.Output, StringComparison.Ordinal);
@@ -88,7 +96,10 @@ public sealed class FaultTests : BackupTest
         Assert.Equal([(1, 2), (12, 12)], WindowsOf(Assert.Single(await Verified())));
         MustFail(await Backup("restore", "--data-dir", PathOf("new"), "--to-revision", "7"), "before it is revision 2 ", "the next is revision 12 ");
         using var http = new HttpClient();
-        Assert.Contains("\ngranary_backup_gaps_total 1", await http.GetStringAsync($"{server.Address}/metrics", Cancellation), StringComparison.Ordinal);
+        Assert.Contains(
+            "\ngranary_backup_gaps_total 1",
+            await http.GetStringAsync($"{server.Address}/metrics", Cancellation),
+            StringComparison.Ordinal);
     }
 
     [Fact]
@@ -137,7 +148,8 @@ public sealed class FaultTests : BackupTest
         var first = Objects().Find(static one => one.IsBase)!;
         using var writing = new CancellationTokenSource();
         var writer = KeepWriting(() => server, 100, writing.Token);
-        await Eventually.Holds("old objects are deleted", () => Task.FromResult(Objects()[0].Time > first.Time.AddSeconds(2)), Deadline, Cancellation);
+        await Eventually.Holds(
+            "old objects are deleted", () => Task.FromResult(Objects()[0].Time > first.Time.AddSeconds(2)), Deadline, Cancellation);
         await writing.CancelAsync();
         await writer;
         await server.Stop(Cancellation);

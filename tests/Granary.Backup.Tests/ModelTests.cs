@@ -50,7 +50,8 @@ public sealed class ModelTests : BackupTest
         foreach (var (revision, keys) in _keys)
         {
             var store = new RocksStoreOptions { Directory = PathOf($"store-{revision}") };
-            new BackupRestore(reader, history, new RestoreTarget(revision)).Into(store, PathOf("base.db"), static (_, _) => static _ => { }, Cancellation);
+            new BackupRestore(reader, history, new RestoreTarget(revision))
+                .Into(store, PathOf("base.db"), static (_, _) => static _ => { }, Cancellation);
             using (var replica = new Replica(new RocksStore(store)))
             {
                 using var view = replica.View();
@@ -107,24 +108,31 @@ public sealed class ModelTests : BackupTest
         switch (step < 8 ? step : random.Next(8))
         {
             case 0 or 1:
-                _leases.Add((await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = step + 1, TTL = 5000 }, cancellationToken: Cancellation)).ID);
+                _leases.Add(
+                    (await leases.LeaseGrantAsync(
+                        new LeaseGrantRequest { ID = step + 1, TTL = 5000 }, cancellationToken: Cancellation)).ID);
                 break;
             case 2 when _users.Count > 2:
                 await auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = _users.Min }, cancellationToken: Cancellation);
                 _users.Remove(_users.Min!);
                 break;
             case 2:
-                await auth.UserAddAsync(new AuthUserAddRequest { Name = $"user{step}", Password = "secret" }, cancellationToken: Cancellation);
+                await auth.UserAddAsync(
+                    new AuthUserAddRequest { Name = $"user{step}", Password = "secret" }, cancellationToken: Cancellation);
                 _users.Add($"user{step}");
                 break;
             case 3:
                 var revision = (await StatusOf(server)).Header.Revision;
-                await kv.CompactAsync(new CompactionRequest { Revision = _compacted = random.NextInt64(Math.Max(_compacted, 0) + 1, revision + 1) }, cancellationToken: Cancellation);
+                await kv.CompactAsync(
+                    new CompactionRequest { Revision = _compacted = random.NextInt64(Math.Max(_compacted, 0) + 1, revision + 1) },
+                    cancellationToken: Cancellation);
                 break;
             case 4:
                 var limit = new Limit { Prefix = Bytes("key/"), MaxKeys = _quota = 1000 + step };
-                await new KeyspaceAdmin.KeyspaceAdminClient(server.Channel).LimitSetAsync(new LimitSetRequest { Limit = limit }, cancellationToken: Cancellation);
-                await new KeyspaceAdmin.KeyspaceAdminClient(server.Channel).RangeSplitAsync(new RangeSplitRequest { Key = Bytes($"key/{step}") }, cancellationToken: Cancellation);
+                await new KeyspaceAdmin.KeyspaceAdminClient(server.Channel)
+                    .LimitSetAsync(new LimitSetRequest { Limit = limit }, cancellationToken: Cancellation);
+                await new KeyspaceAdmin.KeyspaceAdminClient(server.Channel)
+                    .RangeSplitAsync(new RangeSplitRequest { Key = Bytes($"key/{step}") }, cancellationToken: Cancellation);
                 break;
             case 5 or 6 when step < 8 || (step % 4 == 0 && step < 60):
                 await FillOrDeleteLargePrefix(kv, lease: step > 8 && _leases.Count > 0 ? _leases.Min : 0);
@@ -140,7 +148,8 @@ public sealed class ModelTests : BackupTest
     {
         if (_hasLargePrefix)
         {
-            await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("large/"), RangeEnd = Bytes("large0") }, cancellationToken: Cancellation);
+            await kv.DeleteRangeAsync(
+                new DeleteRangeRequest { Key = Bytes("large/"), RangeEnd = Bytes("large0") }, cancellationToken: Cancellation);
         }
 
         foreach (var part in Enumerable.Range(0, _hasLargePrefix ? 0 : BulkDeletionKeys).Chunk(1000))

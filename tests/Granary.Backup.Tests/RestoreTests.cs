@@ -42,7 +42,8 @@ public sealed class RestoreTests : BackupTest
         await BackedUp(server);
         await Put(server, "a", "before");
         var between = DateTimeOffset.UtcNow.AddMilliseconds(1);
-        await Eventually.Holds("the clock has advanced", () => Task.FromResult(DateTimeOffset.UtcNow > between.AddMilliseconds(2)), Deadline, Cancellation);
+        await Eventually.Holds(
+            "the clock has advanced", () => Task.FromResult(DateTimeOffset.UtcNow > between.AddMilliseconds(2)), Deadline, Cancellation);
         await Put(server, "a", "after");
         await BackedUp(server);
 
@@ -66,7 +67,11 @@ public sealed class RestoreTests : BackupTest
         await using var server = await StartServer("--backup-base-interval=1s");
         var compacted = await Workload.Fill(server, 2000, seed: 1, Cancellation);
         var revision = await BackedUp(server);
-        await Eventually.Holds("a base has the last revision", () => Task.FromResult(Objects().Exists(one => one.IsBase && one.Revision == revision)), Deadline, Cancellation);
+        await Eventually.Holds(
+            "a base has the last revision",
+            () => Task.FromResult(Objects().Exists(one => one.IsBase && one.Revision == revision)),
+            Deadline,
+            Cancellation);
         await using var fromBase = await EtcdOf(Path.Combine(Folder, Objects().FindLast(static one => one.IsBase)!.Name));
         await MustBeAlike(server, fromBase, compacted);
 
@@ -88,8 +93,12 @@ public sealed class RestoreTests : BackupTest
             MustSucceed(await Tool.Etcdctl(server, Cancellation, command.Split(' ')));
         }
 
-        Assert.Contains(Url, (await Tool.Granary(Cancellation, "status", "--endpoints", server.Endpoint, "--user", "root:pw")).Output, StringComparison.Ordinal);
-        var status = JsonDocument.Parse((await Tool.Granary(Cancellation, "status", "--json", "--endpoints", server.Endpoint, "--user", "ann:pw")).Output).RootElement;
+        Assert.Contains(
+            Url,
+            (await Tool.Granary(Cancellation, "status", "--endpoints", server.Endpoint, "--user", "root:pw")).Output,
+            StringComparison.Ordinal);
+        var status = JsonDocument.Parse(
+            (await Tool.Granary(Cancellation, "status", "--json", "--endpoints", server.Endpoint, "--user", "ann:pw")).Output).RootElement;
         Assert.Equal("", status.GetProperty("backup").GetProperty("url").GetString());
         await server.Stop(Cancellation);
 
@@ -141,7 +150,11 @@ public sealed class RestoreTests : BackupTest
         await File.WriteAllTextAsync(second, new string('b', 64), Cancellation);
         await using var server = await StartServer($"--backup-key-file={first}", "--backup-base-interval=200ms");
         await Put(server, "confidential", "confidential");
-        await Eventually.Holds("a base has the key", () => Task.FromResult(Objects().Exists(static one => one is { IsBase: true, Revision: 2 })), Deadline, Cancellation);
+        await Eventually.Holds(
+            "a base has the key",
+            () => Task.FromResult(Objects().Exists(static one => one is { IsBase: true, Revision: 2 })),
+            Deadline,
+            Cancellation);
         await server.Stop(Cancellation);
         server.Flags.Add($"--backup-key-file={second}");
         server.Flags.Add("--backup-base-interval=24h");
@@ -197,7 +210,8 @@ public sealed class RestoreTests : BackupTest
 
         var recovery = Tool.StartGranary(
             "backup", "recover", Url, "--prefix=app/", "--to-revision=2", "--yes", "--endpoints", server.Endpoint);
-        Assert.Contains("not in the backup yet; waiting", await recovery.StandardError.ReadLineAsync(Cancellation), StringComparison.Ordinal);
+        Assert.Contains(
+            "not in the backup yet; waiting", await recovery.StandardError.ReadLineAsync(Cancellation), StringComparison.Ordinal);
 
         // A quarter of the buffer starts an upload.
         await Put(server, "filler", new string('v', 400_000));
@@ -210,7 +224,8 @@ public sealed class RestoreTests : BackupTest
     public async Task A_backup_of_format_1_is_restored()
     {
         var fixture = Path.GetRelativePath(".", Path.Combine(Repository.Root, "tests/Granary.Backup.Tests/Format1"));
-        var run = await Tool.Granary(Cancellation, "backup", "restore", fixture, "--key-file", Path.Combine(fixture, "test-key.txt"), "--data-dir", PathOf("data"));
+        var run = await Tool.Granary(
+            Cancellation, "backup", "restore", fixture, "--key-file", Path.Combine(fixture, "test-key.txt"), "--data-dir", PathOf("data"));
         MustSucceed(run);
         using var replica = new Replica(new RocksStore(new RocksStoreOptions { Directory = PathOf("data/store") }));
         using var view = replica.View();

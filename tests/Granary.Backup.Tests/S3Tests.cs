@@ -69,7 +69,11 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
         await using var restored = Server.NotStarted(Product.Granary, "--engine=embedded");
         var restore = Backup("restore", "--data-dir", restored.DataDirectory);
         var download = Path.Combine(restored.DataDirectory + ".unfinished", "snapshot.db");
-        await Eventually.Holds("the download has started", () => Task.FromResult(restore.IsCompleted || new FileInfo(download) is { Exists: true, Length: > 0 }), Deadline, Cancellation);
+        await Eventually.Holds(
+            "the download has started",
+            () => Task.FromResult(restore.IsCompleted || new FileInfo(download) is { Exists: true, Length: > 0 }),
+            Deadline,
+            Cancellation);
         _wire.Set(TcpProxy.Wire.Cut);
         _wire.Set(TcpProxy.Wire.Whole);
         MustSucceed(await restore);
@@ -81,7 +85,11 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
     public async Task Failures_name_their_remedy_and_no_credential()
     {
         MustFail(await Backup("list"), "holds no backup");
-        MustFail(await Tool.End(Tool.StartGranary(_variables, ["backup", "list", S3Url.Replace(S3Server.Bucket, "absent", StringComparison.Ordinal)]), Cancellation), "does not exist: create it");
+        MustFail(
+            await Tool.End(
+                Tool.StartGranary(_variables, ["backup", "list", S3Url.Replace(S3Server.Bucket, "absent", StringComparison.Ordinal)]),
+                Cancellation),
+            "does not exist: create it");
         _variables = [.. S3Server.Variables, ("AWS_ACCESS_KEY_ID", ""), ("AWS_SECRET_ACCESS_KEY", "")];
         MustFail(await Backup("list"), "no usable AWS credentials");
 
@@ -94,7 +102,8 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
         Assert.Equal(0, await server.Stop(Cancellation));
     }
 
-    protected override Task<Tool> Backup(string command, params string[] arguments) => Tool.End(Tool.StartGranary(_variables, ["backup", command, S3Url, .. arguments]), Cancellation);
+    protected override Task<Tool> Backup(string command, params string[] arguments) =>
+        Tool.End(Tool.StartGranary(_variables, ["backup", command, S3Url, .. arguments]), Cancellation);
 
     private async Task<Server> StartOnS3(params string[] flags)
     {

@@ -186,7 +186,9 @@ public sealed class AdministrationTests
         Assert.NotEqual(0u, await administration.HashStoreAsync(Cancellation));
 
         await administration.MoveLeaderAsync(status.LeaderId, Cancellation);
-        Assert.Equal(StatusCode.FailedPrecondition, (await Assert.ThrowsAsync<GranaryException>(() => administration.MoveLeaderAsync(1234, Cancellation))).StatusCode);
+        Assert.Equal(
+            StatusCode.FailedPrecondition,
+            (await Assert.ThrowsAsync<GranaryException>(() => administration.MoveLeaderAsync(1234, Cancellation))).StatusCode);
     }
 
     private static async Task HandsOver(IReadOnlyList<Server> servers)
@@ -199,7 +201,12 @@ public sealed class AdministrationTests
         foreach (var member in members.Where(member => member.Id != first).Concat(members))
         {
             await administration.MoveLeaderAsync(member.Id, Cancellation);
-            await Eventually.Holds("it leads", async () => await client.GetStatusAsync(Cancellation) is var status && (status.MemberId, status.LeaderId) == (member.Id, member.Id), Generous, Cancellation);
+            await Eventually.Holds(
+                "it leads",
+                async () =>
+                    await client.GetStatusAsync(Cancellation) is var status && (status.MemberId, status.LeaderId) == (member.Id, member.Id),
+                Generous,
+                Cancellation);
         }
 
         var refused = await Assert.ThrowsAsync<GranaryException>(() => administration.MoveLeaderAsync(1234, Cancellation));

@@ -63,7 +63,10 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
         Assert.NotNull(await other.StandardOutput.ReadLineAsync(Cancellation));
         var waiting = client.LockAsync(Prefix, cancellationToken: Cancellation);
         await Eventually.Holds(
-            "it waits", async () => (await client.RangeAsync(KeyRange.Prefix(Prefix), cancellationToken: Cancellation)).Count == 2, Generous, Cancellation);
+            "it waits",
+            async () => (await client.RangeAsync(KeyRange.Prefix(Prefix), cancellationToken: Cancellation)).Count == 2,
+            Generous,
+            Cancellation);
         Assert.False(waiting.IsCompleted);
 
         Assert.True(Signals.TrySend(other.Id, Signals.Terminate));
@@ -91,7 +94,8 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
         Assert.False((await client.Txn().If(When.Exists(held.Key)).CommitAsync(Cancellation)).HasSucceeded);
 
         async Task<IReadOnlyList<KeyValue>> Keys() =>
-            (await client.RangeAsync(KeyRange.Prefix(Prefix), new RangeOptions { SortBy = SortTarget.CreateRevision }, Cancellation)).KeyValues;
+            (await client.RangeAsync(
+                KeyRange.Prefix(Prefix), new RangeOptions { SortBy = SortTarget.CreateRevision }, Cancellation)).KeyValues;
     }
 
     [Theory]

@@ -104,7 +104,8 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
         for (var kill = 0; kill < Kills; kill++)
         {
             var before = Volatile.Read(ref written);
-            await Eventually.Holds("it is written", () => Task.FromResult(Volatile.Read(ref written) > before + 50), Generous, Cancellation);
+            await Eventually.Holds(
+                "it is written", () => Task.FromResult(Volatile.Read(ref written) > before + 50), Generous, Cancellation);
             await server.Kill(Cancellation);
             await server.StartAgain(Cancellation);
         }

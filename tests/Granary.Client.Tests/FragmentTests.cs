@@ -15,7 +15,8 @@ public sealed class FragmentTests
     {
         using var calls = new Parts([Part([2, 3], isFragment: true), Part([3, 3], isFragment: true), Part([3, 4, 5], isFragment: true), Part([6], isFragment: false)]);
         var told = new List<(long Revision, long[] Events)>();
-        await foreach (var update in new Watching(calls, KeyRange.Prefix("k"), new WatchOptions { StartRevision = 2 }, TimeProvider.System).Run(Cancellation))
+        await foreach (var update in new Watching(calls, KeyRange.Prefix("k"), new WatchOptions { StartRevision = 2 }, TimeProvider.System)
+            .Run(Cancellation))
         {
             told.Add((update.Revision, [.. update.Events.Select(static one => one.Revision)]));
             if (update.Revision == 6)

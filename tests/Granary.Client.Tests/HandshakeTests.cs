@@ -67,7 +67,9 @@ public sealed class HandshakeTests
         await using var client = Connect(frozen, server.Address);
 
         await CallBothEndpoints(async () =>
-            Assert.True(await client.WatchAsync(KeyRange.Prefix("key"), new WatchOptions { StartRevision = 1 }, Cancellation).AnyAsync(Cancellation)));
+            Assert.True(
+                await client.WatchAsync(KeyRange.Prefix("key"), new WatchOptions { StartRevision = 1 }, Cancellation)
+                    .AnyAsync(Cancellation)));
     }
 
     private static GranaryClient Connect(TcpListener faulty, string healthy) => new(new GranaryClientOptions

@@ -66,7 +66,10 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
         Assert.Equal((0, 3), (counted.KeyValues.Count, counted.Count));
 
         async Task<string> Read(RangeOptions options) =>
-            string.Join(' ', (await client.RangeAsync(KeyRange.Prefix(Prefix), options, Cancellation)).KeyValues.Select(pair => pair.Key.ToString()[Prefix.Length..]));
+            string.Join(
+                ' ',
+                (await client.RangeAsync(
+                    KeyRange.Prefix(Prefix), options, Cancellation)).KeyValues.Select(pair => pair.Key.ToString()[Prefix.Length..]));
     }
 
     [Theory]
@@ -117,10 +120,12 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
         var empty = await Assert.ThrowsAsync<GranaryException>(() => client.PutAsync("", "value", cancellationToken: Cancellation));
         Assert.Equal((StatusCode.InvalidArgument, "etcdserver: key is not provided", false), (empty.StatusCode, empty.Message, empty.MayHaveHappened));
 
-        var missing = await Assert.ThrowsAsync<GranaryException>(() => client.PutAsync(Prefix, "value", new PutOptions { LeaseId = 12345 }, Cancellation));
+        var missing = await Assert.ThrowsAsync<GranaryException>(
+            () => client.PutAsync(Prefix, "value", new PutOptions { LeaseId = 12345 }, Cancellation));
         Assert.Equal((StatusCode.NotFound, "etcdserver: requested lease not found"), (missing.StatusCode, missing.Message));
 
-        var future = await Assert.ThrowsAsync<GranaryException>(() => client.RangeAsync(Prefix, new RangeOptions { Revision = long.MaxValue }, Cancellation));
+        var future = await Assert.ThrowsAsync<GranaryException>(
+            () => client.RangeAsync(Prefix, new RangeOptions { Revision = long.MaxValue }, Cancellation));
         Assert.Equal((StatusCode.OutOfRange, "etcdserver: mvcc: required revision is a future revision"), (future.StatusCode, future.Message));
     }
 

@@ -19,7 +19,11 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
         var lease = await client.GrantLeaseAsync(Short, Cancellation);
         Assert.True(lease.TimeToLive >= Short);
         await client.PutAsync(Prefix, "held", new PutOptions { LeaseId = lease.Id }, Cancellation);
-        await Eventually.Holds("more than its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive * 1.3), Generous, Cancellation);
+        await Eventually.Holds(
+            "more than its time has passed",
+            () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive * 1.3),
+            Generous,
+            Cancellation);
 
         Assert.False(lease.Lost.IsCancellationRequested);
         var status = await client.GetLeaseAsync(lease.Id, withKeys: true, Cancellation);
@@ -62,12 +66,17 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
         proxy.Set(TcpProxy.Wire.Cut);
         var start = Stopwatch.GetTimestamp();
         var granting = client.GrantLeaseAsync(Short, Cancellation);
-        await Eventually.Holds("its time has passed before it is granted", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > Short), Generous, Cancellation);
+        await Eventually.Holds(
+            "its time has passed before it is granted",
+            () => Task.FromResult(Stopwatch.GetElapsedTime(start) > Short),
+            Generous,
+            Cancellation);
         proxy.Set(TcpProxy.Wire.Whole);
         await using var lease = await granting;
         lease.ThrowIfLost();
         start = Stopwatch.GetTimestamp();
-        await Eventually.Holds("its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive), Generous, Cancellation);
+        await Eventually.Holds(
+            "its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive), Generous, Cancellation);
         lease.ThrowIfLost();
     }
 
@@ -83,7 +92,8 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
         await client.PutAsync(Prefix, "held", new PutOptions { LeaseId = lease.Id }, Cancellation);
         var isHeldWhenLost = new TaskCompletionSource<bool>();
         var isGone = false;
-        await using var updates = direct.WatchAsync(Prefix, new WatchOptions { ReportProgress = true, ExcludePuts = true }, Cancellation).GetAsyncEnumerator(Cancellation);
+        await using var updates = direct.WatchAsync(Prefix, new WatchOptions { ReportProgress = true, ExcludePuts = true }, Cancellation)
+            .GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         await using var registration = lease.Lost.Register(() => isHeldWhenLost.TrySetResult(!Volatile.Read(ref isGone)));
         proxy.Set(TcpProxy.Wire.Silent);
@@ -107,7 +117,11 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
         await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(15), Cancellation);
         proxy.Set(TcpProxy.Wire.Silent);
         var start = Stopwatch.GetTimestamp();
-        await Eventually.Holds("more than its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive * 1.3), Generous, Cancellation);
+        await Eventually.Holds(
+            "more than its time has passed",
+            () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive * 1.3),
+            Generous,
+            Cancellation);
         lease.ThrowIfLost();
         proxy.Set(TcpProxy.Wire.Cut);
     }
@@ -142,7 +156,8 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     {
         var client = To(Product.Granary);
         await using var lease = await client.GrantLeaseAsync(Short, Cancellation);
-        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, Cancellation).GetAsyncEnumerator(Cancellation);
+        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, Cancellation)
+            .GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         var watching = updates.MoveNextAsync().AsTask();
         client.Dispose();
@@ -164,7 +179,8 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
         await server.Kill(Cancellation);
         await server.StartAgain(Cancellation);
         var start = Stopwatch.GetTimestamp();
-        await Eventually.Holds("its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive), Generous, Cancellation);
+        await Eventually.Holds(
+            "its time has passed", () => Task.FromResult(Stopwatch.GetElapsedTime(start) > lease.TimeToLive), Generous, Cancellation);
         lease.ThrowIfLost();
         Assert.NotNull(await client.GetAsync("a", Cancellation));
     }

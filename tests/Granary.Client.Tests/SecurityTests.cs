@@ -19,7 +19,8 @@ public sealed class SecurityTests(BothServers servers) : ClientTest(servers)
         await using var saving = To(server, "root", "secret");
         await saving.GetAsync("a", Cancellation);
         await using var lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(30), Cancellation);
-        await using var updates = client.WatchAsync("a", new WatchOptions { ReportProgress = true }, Cancellation).GetAsyncEnumerator(Cancellation);
+        await using var updates = client.WatchAsync("a", new WatchOptions { ReportProgress = true }, Cancellation)
+            .GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
 
         // A restart invalidates all tokens.

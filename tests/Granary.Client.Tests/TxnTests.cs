@@ -32,7 +32,8 @@ public sealed class TxnTests(BothServers servers) : ClientTest(servers)
             Assert.True(done.HasSucceeded == holds, $"{condition}: {done.HasSucceeded}");
         }
 
-        var all = await client.Txn().If([.. conditions.Where(static one => one.Holds).Select(static one => one.Condition)]).CommitAsync(Cancellation);
+        var all = await client.Txn().If([.. conditions.Where(static one => one.Holds).Select(static one => one.Condition)])
+            .CommitAsync(Cancellation);
         Assert.True(all.HasSucceeded);
     }
 

@@ -38,7 +38,8 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     {
         await using var client = To(way);
         var before = (await client.PutAsync(Prefix + "a", "before", cancellationToken: Cancellation)).Revision;
-        await using var updates = client.WatchAsync(KeyRange.Prefix(Prefix), new WatchOptions { ReportProgress = true }, Cancellation).GetAsyncEnumerator(Cancellation);
+        await using var updates = client.WatchAsync(KeyRange.Prefix(Prefix), new WatchOptions { ReportProgress = true }, Cancellation)
+            .GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         Assert.Empty(updates.Current.Events);
         Assert.True(updates.Current.Revision >= before);
@@ -80,7 +81,8 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
 
         var start = (await client.DeleteAsync(KeyRange.Prefix(Prefix), cancellationToken: Cancellation)).Revision;
         await using var updates = client.WatchAsync(
-            KeyRange.Prefix(Prefix), new WatchOptions { StartRevision = start, ReturnPrevious = true }, Cancellation).GetAsyncEnumerator(Cancellation);
+            KeyRange.Prefix(Prefix), new WatchOptions { StartRevision = start, ReturnPrevious = true },
+            Cancellation).GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         Assert.Equal(20, updates.Current.Events.Count);
         Assert.All(updates.Current.Events, static told => Assert.Equal(400_000, told.Previous!.Value.Length));
@@ -112,7 +114,8 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     {
         await using var client = To(way);
         using var patience = new CancellationTokenSource();
-        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, patience.Token).GetAsyncEnumerator(Cancellation);
+        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, patience.Token)
+            .GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         var waiting = updates.MoveNextAsync().AsTask();
         await patience.CancelAsync();

@@ -30,7 +30,8 @@ public sealed class BlobFilesTests : GroupTest
         await Etcdctl(server, "snapshot", "save", snapshot);
         await using var restored = Server.NotStarted(Product.Granary);
         restored.Program = release;
-        var run = await Tool.End(Tool.Start(release, ["snapshot", "restore", snapshot, $"--data-dir={restored.DataDirectory}"]), Cancellation);
+        var run = await Tool.End(
+            Tool.Start(release, ["snapshot", "restore", snapshot, $"--data-dir={restored.DataDirectory}"]), Cancellation);
         Assert.True(run.ExitCode == 0, run.All);
         await restored.StartAgain(Cancellation);
         await AssertValues(restored, version: 2);
@@ -65,7 +66,8 @@ public sealed class BlobFilesTests : GroupTest
         }
     }
 
-    private static Task AwaitBlobFiles(Server server) => Eventually.Holds("blob files exist", () => HasBlobFiles(server), Generous, Cancellation);
+    private static Task AwaitBlobFiles(Server server) =>
+        Eventually.Holds("blob files exist", () => HasBlobFiles(server), Generous, Cancellation);
 
     private static async Task<bool> HasBlobFiles(Server server)
     {

@@ -30,6 +30,8 @@ public abstract class ClusterTest
 
     protected static async Task<KeyValue?> Get(Server server, string key, bool isSerializable = false) =>
         (await new KV.KVClient(server.Channel).RangeAsync(
-            new RangeRequest { Key = ByteString.CopyFromUtf8(key), Serializable = isSerializable }, deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation))
+            new RangeRequest { Key = ByteString.CopyFromUtf8(key), Serializable = isSerializable },
+            deadline: DateTime.UtcNow + Generous,
+            cancellationToken: Cancellation))
         .Kvs.SingleOrDefault();
 }

@@ -63,7 +63,10 @@ public sealed class ExternalIdentityTests : GroupTest
     private static async Task<Status> Put(Server server, string token)
     {
         var put = new KV.KVClient(server.Channel).PutAsync(
-            new PutRequest { Key = Utf8Text.Bytes("app/a") }, new Metadata { { "token", token } }, DateTime.UtcNow + Generous, Cancellation);
+            new PutRequest { Key = Utf8Text.Bytes("app/a") },
+            new Metadata { { "token", token } },
+            DateTime.UtcNow + Generous,
+            Cancellation);
         return await Record.ExceptionAsync(() => put.ResponseAsync) is RpcException failure ? failure.Status : put.GetStatus();
     }
 }

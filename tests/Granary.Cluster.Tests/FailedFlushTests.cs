@@ -90,7 +90,8 @@ public sealed class FailedFlushTests : GroupTest
             Assert.False(Path.Exists(output));
         }
 
-        Task BackedUp(long wanted) => Eventually.Holds("the backup has it", async () => await BackupRevision() == wanted, Generous, Cancellation);
+        Task BackedUp(long wanted) =>
+            Eventually.Holds("the backup has it", async () => await BackupRevision() == wanted, Generous, Cancellation);
 
         async Task<long> BackupRevision() =>
             (await new BackupAdmin.BackupAdminClient(server.Channel).BackupStatusAsync(new(), cancellationToken: Cancellation)).Revision;

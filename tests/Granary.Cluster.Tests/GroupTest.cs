@@ -71,7 +71,10 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
     }
 
     protected static Task AwaitCurrentVersion(MemberGroup group) => Task.WhenAll(group.Servers.Select(server => Eventually.Holds(
-        "it knows the version", async () => await RaftGroup.Metric(server, "granary_cluster_version", Cancellation) >= 3, Generous, Cancellation)));
+        "it knows the version",
+        async () => await RaftGroup.Metric(server, "granary_cluster_version", Cancellation) >= 3,
+        Generous,
+        Cancellation)));
 
     protected static Server AnyBut(MemberGroup group, params Server[] others) =>
         group.Servers.First(server => !others.Contains(server));
@@ -142,7 +145,10 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
 
     protected static Task Logs(Server server, string words) =>
         Eventually.Holds(
-            $"the log has \"{words}\"", () => Task.FromResult(server.Log.Contains(words, StringComparison.Ordinal)), 2 * Generous, Cancellation);
+            $"the log has \"{words}\"",
+            () => Task.FromResult(server.Log.Contains(words, StringComparison.Ordinal)),
+            2 * Generous,
+            Cancellation);
 
     /// <summary>Runs etcdctl, and requires it to succeed.</summary>
     protected static async Task<string> Etcdctl(Server server, params string[] arguments)

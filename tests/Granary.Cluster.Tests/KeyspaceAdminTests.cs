@@ -28,7 +28,8 @@ public sealed class KeyspaceAdminTests
 
         var snapshot = Path.Combine(server.Home, "snapshot.db");
         Assert.Equal(0, (await Tool.Etcdctl(server, Cancellation, "snapshot", "save", snapshot)).ExitCode);
-        Assert.Equal(0, (await Tool.Etcdutl(Cancellation, "snapshot", "restore", snapshot, "--data-dir", Path.Combine(server.Home, "etcd"))).ExitCode);
+        var etcdutl = await Tool.Etcdutl(Cancellation, "snapshot", "restore", snapshot, "--data-dir", Path.Combine(server.Home, "etcd"));
+        Assert.Equal(0, etcdutl.ExitCode);
         await using var restored = Server.NotStarted(Product.Granary);
         Assert.Equal(0, (await Tool.Granary(Cancellation, "snapshot", "restore", snapshot, "--data-dir", restored.DataDirectory)).ExitCode);
         await restored.StartAgain(Cancellation);

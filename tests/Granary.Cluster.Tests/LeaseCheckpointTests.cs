@@ -28,7 +28,8 @@ public sealed class LeaseCheckpointTests : GroupTest
         for (var terms = 0; await Remaining(leader, Abandoned) is >= 0 and var left; terms++)
         {
             Assert.True(terms < ShortTtlSeconds, $"{left} s are left after {terms} terms.");
-            await Eventually.Holds("it ages", async () => await Remaining(leader, Abandoned) < Math.Max(0, left - 4), Generous, Cancellation);
+            await Eventually.Holds(
+                "it ages", async () => await Remaining(leader, Abandoned) < Math.Max(0, left - 4), Generous, Cancellation);
             var renewedAt = await Renew(leader);
             var next = AnyBut(group, leader);
             await Etcdctl(leader, "move-leader", await IdOf(next));

@@ -41,14 +41,18 @@ public sealed class QuotaTests : GroupTest
         await large.Stop(Cancellation);
         large.Flags[large.Flags.IndexOf("--quota-backend-bytes=2MiB")] = Quota;
         await large.StartAgain(Cancellation);
-        await Eventually.Holds("it knows the quota", async () => (await StatusOf(informed)).DbSizeQuota == QuotaBytes, Generous, Cancellation);
+        await Eventually.Holds(
+            "it knows the quota", async () => (await StatusOf(informed)).DbSizeQuota == QuotaBytes, Generous, Cancellation);
         await WriteMebibytes(informed, "key", 4);
 
         await restarted.Stop(Cancellation);
         await large.Stop(Cancellation);
         await restarted.StartAgain(Cancellation);
         await Eventually.Holds(
-            "it rejects a put", async () => await Record.ExceptionAsync(() => Write(restarted, "rejected")) is not null, Generous, Cancellation);
+            "it rejects a put",
+            async () => await Record.ExceptionAsync(() => Write(restarted, "rejected")) is not null,
+            Generous,
+            Cancellation);
 
         await Write(informed, "accepted");
         Assert.Empty(await Etcdctl(informed, "alarm", "list"));
@@ -86,7 +90,8 @@ public sealed class QuotaTests : GroupTest
         await replica.StartAgain(Cancellation);
 
         await WriteMebibytes(replica, "after", 1);
-        await Eventually.Holds("it knows the quota", async () => (await StatusOf(replica)).DbSizeQuota == QuotaBytes, Generous, Cancellation);
+        await Eventually.Holds(
+            "it knows the quota", async () => (await StatusOf(replica)).DbSizeQuota == QuotaBytes, Generous, Cancellation);
         var rejected = await Assert.ThrowsAsync<RpcException>(() => WriteMebibytes(replica, "beyond", 20));
         Assert.Equal(StatusCode.ResourceExhausted, rejected.StatusCode);
     }

@@ -96,7 +96,8 @@ public sealed partial class RoleMetricsTests : RaftTest
             var before = await RaftGroup.Metric(address, name, Cancellation);
             Assert.True(before > 0, $"{name} is absent or zero at {address}");
             await Write(leader, "key");
-            await Eventually.Holds($"{name} grows", async () => await RaftGroup.Metric(address, name, Cancellation) > before, Generous, Cancellation);
+            await Eventually.Holds(
+                $"{name} grows", async () => await RaftGroup.Metric(address, name, Cancellation) > before, Generous, Cancellation);
         }
     }
 

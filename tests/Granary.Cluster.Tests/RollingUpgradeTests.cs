@@ -25,7 +25,8 @@ public sealed class RollingUpgradeTests : RaftTest
         Assert.False(await HasNewTable());
 
         await Restart(last, isNext: true);
-        await Eventually.Holds("the version has risen", async () => await ClusterVersion(first) == NextRelease.Version, Generous, Cancellation);
+        await Eventually.Holds(
+            "the version has risen", async () => await ClusterVersion(first) == NextRelease.Version, Generous, Cancellation);
         Assert.Equal(engine == ClusterEngine.Postgres, await HasNewTable());
 
         await first.Stop(Cancellation);
@@ -44,7 +45,9 @@ public sealed class RollingUpgradeTests : RaftTest
             Assert.Equal(revision, (await Retried(() => Get(server, "while down")))!.ModRevision);
         }
 
-        async Task<bool> HasNewTable() => group is PostgresGroup { Database: var database } && await database.Execute($"SELECT to_regclass('granary.{NextRelease.Table}')::text", Cancellation) is string;
+        async Task<bool> HasNewTable() =>
+            group is PostgresGroup { Database: var database }
+                && await database.Execute($"SELECT to_regclass('granary.{NextRelease.Table}')::text", Cancellation) is string;
     }
 
     private static async Task<int> ClusterVersion(Server server)

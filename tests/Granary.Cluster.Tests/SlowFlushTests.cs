@@ -39,7 +39,8 @@ public sealed class SlowFlushTests : GroupTest
 
     private static async Task PutWithLease(Server server, int ttlSeconds)
     {
-        var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new() { TTL = ttlSeconds }, cancellationToken: Cancellation);
+        var lease = await new Lease.LeaseClient(server.Channel)
+            .LeaseGrantAsync(new() { TTL = ttlSeconds }, cancellationToken: Cancellation);
         var put = new PutRequest { Key = ByteString.CopyFromUtf8("leased"), Lease = lease.ID };
         await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Cancellation);
     }

@@ -93,7 +93,8 @@ public sealed class UpgradeHoldTests : GroupTest
     private static async Task ProvokeFormatChanges(Server server)
     {
         var leases = new Lease.LeaseClient(server.Channel);
-        var lease = await Retried(async () => await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = LeaseTtl }, null, null, Cancellation));
+        var lease = await Retried(
+            async () => await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = LeaseTtl }, null, null, Cancellation));
         await WriteMebibytes(server, "large", LargeMebibytes);
 
         // The interval between checkpoints doubles with the term's age.
@@ -101,7 +102,8 @@ public sealed class UpgradeHoldTests : GroupTest
         await Eventually.Holds("rounds of checkpoints have passed", async () => await Remaining() < aged, Extended, Cancellation);
 
         Task<long> Remaining() => Retried(
-            async () => (await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID }, cancellationToken: Cancellation)).TTL);
+            async () =>
+                (await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID }, cancellationToken: Cancellation)).TTL);
     }
 
     private static async Task<(int Version, bool IsHeld)> VersionOf(Server server)
@@ -130,7 +132,8 @@ public sealed class UpgradeHoldTests : GroupTest
         public async Task AssertNothingIsLost(Server server)
         {
             var range = new RangeRequest { Key = ByteString.CopyFromUtf8("load/"), RangeEnd = ByteString.CopyFromUtf8("load0") };
-            var stored = await Retried(async () => await new KV.KVClient(server.Channel).RangeAsync(range, cancellationToken: Cancellation));
+            var stored = await Retried(
+                async () => await new KV.KVClient(server.Channel).RangeAsync(range, cancellationToken: Cancellation));
             var revisions = stored.Kvs.ToDictionary(static one => one.Key.ToStringUtf8(), static one => one.ModRevision);
             Assert.Empty(_acknowledged.Except(revisions));
         }

@@ -43,7 +43,8 @@ public sealed class ConfigurationTests
 
         // Two keys map to this setting. Deleting one makes the other's value apply.
         await client.DeleteAsync("config/Shop:Size", cancellationToken: Cancellation);
-        await Eventually.Holds("the other key counts", () => Task.FromResult(shop.CurrentValue == new Shop(null, 4)), Generous, Cancellation);
+        await Eventually.Holds(
+            "the other key counts", () => Task.FromResult(shop.CurrentValue == new Shop(null, 4)), Generous, Cancellation);
 
         int Seen()
         {
@@ -72,7 +73,11 @@ public sealed class ConfigurationTests
         Assert.Equal(("1", "1"), (configuration.Root["a"], configuration.Root["b"]));
 
         proxy.Set(TcpProxy.Wire.Whole);
-        await Eventually.Holds("it has caught up", () => Task.FromResult((configuration.Root["a"], configuration.Root["b"]) == (null, "2")), Generous, Cancellation);
+        await Eventually.Holds(
+            "it has caught up",
+            () => Task.FromResult((configuration.Root["a"], configuration.Root["b"]) == (null, "2")),
+            Generous,
+            Cancellation);
         await client.PutAsync("config/b", "3", cancellationToken: Cancellation);
         await Eventually.Holds("it goes on", () => Task.FromResult(configuration.Root["b"] == "3"), Generous, Cancellation);
     }

@@ -18,7 +18,10 @@ public sealed class EtcdctlMaintenanceTests(DefaultPair pair) : ConformanceTest(
     [Fact]
     public async Task Alarms_are_listed_and_disarmed_and_make_a_server_unhealthy()
     {
-        await Calls.Invoke(Pair.Subject, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 3 }, Cancellation);
+        await Calls.Invoke(
+            Pair.Subject,
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 3 },
+            Cancellation);
         Assert.Equal("memberID:3 alarm:NOSPACE \n", (await Ctl("alarm", "list")).Output);
         Assert.Equal(1, (await Ctl("endpoint", "health")).ExitCode);
         Assert.Contains("memberID:3 alarm:NOSPACE", (await Ctl("endpoint", "status", "-w", "table")).Output, StringComparison.Ordinal);

@@ -279,7 +279,8 @@ public sealed class GatewayTests(DefaultPair pair) : ConformanceTest(pair), ICla
         }
     }
 
-    private static async Task<GatewayAnswer> Invoke(Server server, string path, string? json, string method, (string Name, string Value)? header)
+    private static async Task<GatewayAnswer> Invoke(
+        Server server, string path, string? json, string method, (string Name, string Value)? header)
     {
         using var request = new HttpRequestMessage(new HttpMethod(method), server.Address + path);
         request.Content = json is null ? null : new StringContent(json, Encoding.UTF8, "application/x-www-form-urlencoded");

@@ -20,7 +20,7 @@ public sealed class IdlePairs : IAsyncDisposable
     /// <summary>Stops both servers, also when one of them throws.</summary>
     public static Task Stop((Server Etcd, Server Subject) pair) => Task.WhenAll(pair.Etcd.DisposeAsync().AsTask(), pair.Subject.DisposeAsync().AsTask());
 
-    public async ValueTask DisposeAsync() => await Task.WhenAll(Idle.Values.SelectMany(static pairs => pairs).Select(Cancellation));
+    public async ValueTask DisposeAsync() => await Task.WhenAll(Idle.Values.SelectMany(static pairs => pairs).Select(Stop));
 
     private static ConcurrentBag<(Server Etcd, Server Subject)> Of(Type kind) => Idle.GetOrAdd(kind, static _ => []);
 }

@@ -92,7 +92,8 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
     {
         using var answer = await Http.PostAsync(
             $"{Server.Address}/v3/auth/authenticate", new StringContent(JsonSerializer.Serialize(new { name, password })), Cancellation);
-        return JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Cancellation)).GetProperty("token").GetString()!;
+        return JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Cancellation)).GetProperty("token")
+            .GetString()!;
     }
 
     /// <summary>The status of a response, and its message if it is a JSON error.</summary>
@@ -108,7 +109,8 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
         Assert.Contains("default-src 'none'", Assert.Single(answer.Headers.GetValues("Content-Security-Policy")), StringComparison.Ordinal);
         var isJson = answer.Content.Headers.ContentType?.MediaType == "application/json";
         return (answer.StatusCode, isJson && !answer.IsSuccessStatusCode
-            ? JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Cancellation)).GetProperty("message").GetString()
+            ? JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Cancellation)).GetProperty("message")
+                .GetString()
             : null);
     }
 }

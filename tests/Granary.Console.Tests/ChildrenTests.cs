@@ -36,7 +36,8 @@ public sealed class ChildrenTests
                 var found = new List<string>();
                 for (var from = range.Key.Span.ToArray(); from is not null;)
                 {
-                    var (status, answer) = await Invoke(server, from, range.End.Span.ToArray(), prefix.Length, separator, random.Next(1, 40));
+                    var (status, answer) = await Invoke(
+                        server, from, range.End.Span.ToArray(), prefix.Length, separator, random.Next(1, 40));
                     Assert.Equal(HttpStatusCode.OK, status);
                     found.AddRange(answer.GetProperty("entries").EnumerateArray().Select(static entry => Convert.ToHexString(entry.GetBytesFromBase64())));
                     from = answer.TryGetProperty("next", out var next) ? next.GetBytesFromBase64() : null;
@@ -74,7 +75,8 @@ public sealed class ChildrenTests
         return Convert.ToHexString(at < 0 ? key : key[..(depth + at + separator.Length)]);
     }
 
-    private static async Task<(HttpStatusCode Status, JsonElement Answer)> Invoke(Server server, byte[] from, byte[] end, int depth, byte[] separator, int limit)
+    private static async Task<(HttpStatusCode Status, JsonElement Answer)> Invoke(
+        Server server, byte[] from, byte[] end, int depth, byte[] separator, int limit)
     {
         var body = JsonSerializer.Serialize(new { key = Convert.ToBase64String(from), range_end = Convert.ToBase64String(end), limit });
         using var answer = await Http.PostAsync(

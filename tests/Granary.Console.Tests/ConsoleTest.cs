@@ -83,7 +83,8 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 
     private protected async Task Put(params (string Key, string Value)[] pairs)
     {
-        await Parallel.ForEachAsync(pairs.Chunk(100), new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = Cancellation }, async (chunk, stop) =>
+        await Parallel.ForEachAsync(
+            pairs.Chunk(100), new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = Cancellation }, async (chunk, stop) =>
             await Client.Txn().Then([.. chunk.Select(static pair => Op.Put(pair.Key, pair.Value))]).CommitAsync(stop));
     }
 

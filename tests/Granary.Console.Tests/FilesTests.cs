@@ -112,10 +112,14 @@ public sealed class FilesTests
     public async Task The_page_knows_whether_it_may_write(string flag, string told)
     {
         await using var server = await Start(flag);
-        Assert.StartsWith($$"""{"readOnly":{{told}},"version":""", await PlainHttp.Get($"{server.Address}/console/settings.json", Cancellation), StringComparison.Ordinal);
+        Assert.StartsWith(
+            $$"""{"readOnly":{{told}},"version":""",
+            await PlainHttp.Get($"{server.Address}/console/settings.json", Cancellation),
+            StringComparison.Ordinal);
     }
 
-    private static Task<Server> Start(params string[] flags) => Server.Start(Product.Granary, Cancellation, ["--engine", "memory", .. flags]);
+    private static Task<Server> Start(params string[] flags) =>
+        Server.Start(Product.Granary, Cancellation, ["--engine", "memory", .. flags]);
 
     private static async Task<HttpResponseMessage> Get(Server server, string path, string coding)
     {

@@ -29,7 +29,11 @@ public sealed class GrainDashboardTests(Browser browser) : ConsoleTest(browser)
             await dashboard.GetByText(shown).First.WaitForAsync();
         }
 
-        await Eventually.Holds("it asks for its figures", () => Task.FromResult(called.Contains($"{Server.Address}/console/grains/ClusterStats")), Generous, Cancellation);
+        await Eventually.Holds(
+            "it asks for its figures",
+            () => Task.FromResult(called.Contains($"{Server.Address}/console/grains/ClusterStats")),
+            Generous,
+            Cancellation);
         Assert.All(called, url => Assert.True(url.StartsWith(Server.Address + "/", StringComparison.Ordinal) || url.StartsWith("data:", StringComparison.Ordinal), url));
     }
 }

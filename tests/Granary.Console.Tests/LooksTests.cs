@@ -18,7 +18,8 @@ public sealed class LooksTests(Browser browser) : ConsoleTest(browser)
     public async Task No_view_has_a_finding_of_axe(ColorScheme scheme)
     {
         await Fill();
-        var axe = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "src", "Granary.Console", "node_modules", "axe-core", "axe.min.js"), Cancellation);
+        var axe = await File.ReadAllTextAsync(
+            Path.Combine(Repository.Root, "src", "Granary.Console", "node_modules", "axe-core", "axe.min.js"), Cancellation);
         var page = await Open("", new BrowserNewContextOptions { ColorScheme = scheme });
         foreach (var (view, shown) in Views)
         {

@@ -15,7 +15,8 @@ public sealed class OperatorTests(Browser browser) : ConsoleTest(browser)
         {
             var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Cancellation);
             await Client.PutAsync($"{name}/{lease.Id:x}", "", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
-            await Client.PutAsync($"services/{name}/{lease.Id}x", "", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
+            await Client.PutAsync(
+                $"services/{name}/{lease.Id}x", "", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
         }
 
         var page = await Open("#/locks");
@@ -72,7 +73,9 @@ public sealed class OperatorTests(Browser browser) : ConsoleTest(browser)
         await field.FillAsync(text + "\n");
         await Button(page, "Save").ClickAsync();
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);
-        Assert.Equal(System.Text.Encoding.UTF8.GetBytes(Value + "\r\n"), (await Client.GetAsync("k", cancellationToken: Cancellation))!.Value.ToArray());
+        Assert.Equal(
+            System.Text.Encoding.UTF8.GetBytes(Value + "\r\n"),
+            (await Client.GetAsync("k", cancellationToken: Cancellation))!.Value.ToArray());
     }
 
     [Fact]
@@ -83,7 +86,13 @@ public sealed class OperatorTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(page.GetByText("This server is healthy. The leader is one")).ToBeVisibleAsync();
 
         await new Protos.Maintenance.MaintenanceClient(Server.Channel).AlarmAsync(
-            new Protos.AlarmRequest { Action = Protos.AlarmRequest.Types.AlarmAction.Activate, Alarm = Protos.AlarmType.Nospace, MemberID = 1 }, cancellationToken: Cancellation);
+            new Protos.AlarmRequest
+            {
+                Action = Protos.AlarmRequest.Types.AlarmAction.Activate,
+                Alarm = Protos.AlarmType.Nospace,
+                MemberID = 1,
+            },
+            cancellationToken: Cancellation);
         await page.ReloadAsync();
         await Assertions.Expect(page.GetByTestId("server")).ToContainTextAsync("unhealthy: ALARM NOSPACE");
         await Assertions.Expect(page.GetByText("This server is unhealthy")).ToContainTextAsync("NOSPACE");

@@ -44,6 +44,10 @@ public sealed class OtherOriginTests(Browser browser)
     private static async Task<IEnumerable<string>> Keys(Server server)
     {
         await using var client = new GranaryClient(server.Address);
-        return [.. (await client.RangeAsync(KeyRange.All, cancellationToken: Cancellation)).KeyValues.Select(static pair => pair.Key.ToString())];
+        return
+        [
+            .. (await client.RangeAsync(
+                KeyRange.All, cancellationToken: Cancellation)).KeyValues.Select(static pair => pair.Key.ToString()),
+        ];
     }
 }

@@ -85,7 +85,10 @@ public class ProviderSignInTests(Browser browser) : ConsoleTest(browser)
         var script = Path.Combine(Repository.Root, "tests", "Granary.Console.Tests", "oidc-provider.mjs");
         var provider = new Daemon(Tool.Start("node", [script, modules, _issuer, RedirectUri]));
         await Eventually.Holds(
-            "the provider listens", () => Task.FromResult(provider.HasExited || provider.Lines.Contains("listening")), Extended, Cancellation);
+            "the provider listens",
+            () => Task.FromResult(provider.HasExited || provider.Lines.Contains("listening")),
+            Extended,
+            Cancellation);
         Assert.False(provider.HasExited, string.Join('\n', provider.Lines));
         return provider;
     }
@@ -101,7 +104,8 @@ public class ProviderSignInTests(Browser browser) : ConsoleTest(browser)
         await AuthSetup.Enable(Server, Cancellation, "oidc-group:corp:readers");
         await Eventually.Holds(
             "the server has discovered the provider",
-            async () => (await PlainHttp.Get(AddressOf("settings.json"), Cancellation)).Contains($"{_issuer}/token", StringComparison.Ordinal),
+            async () =>
+                (await PlainHttp.Get(AddressOf("settings.json"), Cancellation)).Contains($"{_issuer}/token", StringComparison.Ordinal),
             Generous,
             Cancellation);
     }

@@ -87,7 +87,8 @@ public sealed class UsageTests(Browser browser) : ConsoleTest(browser)
     }
 
     private async Task<IEnumerable<Limit>> Limits() =>
-        (await new KeyspaceAdmin.KeyspaceAdminClient(Server.Channel).LimitListAsync(new LimitListRequest(), cancellationToken: Cancellation))
+        (await new KeyspaceAdmin.KeyspaceAdminClient(Server.Channel).LimitListAsync(
+            new LimitListRequest(), cancellationToken: Cancellation))
         .Limits.Select(static status => status.Limit);
 
     private static ILocator Rows(IPage page, string table) => page.GetByRole(AriaRole.Table, new PageGetByRoleOptions { Name = table }).Locator("tbody tr");

@@ -74,7 +74,12 @@ public sealed class ValuesTests(Browser browser) : ConsoleTest(browser)
         async Task<string> Run(string name)
         {
             var command = await page.GetByRole(AriaRole.Listitem).Filter(new LocatorFilterOptions { HasText = name }).Locator("code").InnerTextAsync();
-            var done = await Tool.End(Tool.Start("bash", ["-c", command], ("PATH", $"{Path.GetDirectoryName(EtcdBinaries.Etcdctl)}:{Environment.GetEnvironmentVariable("PATH")}")), Cancellation);
+            var done = await Tool.End(
+                Tool.Start(
+                    "bash",
+                    ["-c", command],
+                    ("PATH", $"{Path.GetDirectoryName(EtcdBinaries.Etcdctl)}:{Environment.GetEnvironmentVariable("PATH")}")),
+                Cancellation);
             Assert.True(done.ExitCode == 0, $"{command}\n{done.All}");
             return done.Output;
         }

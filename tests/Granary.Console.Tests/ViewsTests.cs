@@ -144,7 +144,8 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         await Button(page, "Compact").ClickAsync();
         await Button(Dialog(page), "Compact").ClickAsync();
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);
-        await Assert.ThrowsAnyAsync<GranaryException>(async () => await Client.RangeAsync(KeyRange.Of("k"), new RangeOptions { Revision = 2 }, Cancellation));
+        await Assert.ThrowsAnyAsync<GranaryException>(
+            async () => await Client.RangeAsync(KeyRange.Of("k"), new RangeOptions { Revision = 2 }, Cancellation));
         var mayGoOn = new TaskCompletionSource();
         await page.RouteAsync("**/v3/maintenance/defragment", async route =>
         {

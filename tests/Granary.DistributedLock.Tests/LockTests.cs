@@ -51,17 +51,23 @@ public sealed class LockTests(BothServers servers)
             var start = Stopwatch.GetTimestamp();
             Assert.Null(await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromMilliseconds(300), Cancellation));
             Assert.InRange(Stopwatch.GetElapsedTime(start), TimeSpan.FromMilliseconds(250), Generous);
-            await Assert.ThrowsAsync<TimeoutException>(async () => await provider.CreateLock(_name).AcquireAsync(TimeSpan.FromMilliseconds(300), Cancellation));
+            await Assert.ThrowsAsync<TimeoutException>(
+                async () => await provider.CreateLock(_name).AcquireAsync(TimeSpan.FromMilliseconds(300), Cancellation));
             using var leaving = new CancellationTokenSource(TimeSpan.FromMilliseconds(300));
             await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await provider.CreateLock(_name).AcquireAsync(cancellationToken: leaving.Token));
             await Eventually.Holds(
-                "they have left the queue, long before their leases end", async () => (await client.RangeAsync(KeyRange.Prefix($"{_name}/"), cancellationToken: Cancellation)).Count == 1, Generous, Cancellation);
+                "they have left the queue, long before their leases end",
+                async () => (await client.RangeAsync(KeyRange.Prefix($"{_name}/"), cancellationToken: Cancellation)).Count == 1,
+                Generous,
+                Cancellation);
         }
 
         await using var next = await provider.CreateLock(_name).TryAcquireAsync(cancellationToken: Cancellation);
         Assert.NotNull(next);
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromSeconds(-2), Cancellation));
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromDays(60), Cancellation));
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
+            async () => await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromSeconds(-2), Cancellation));
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
+            async () => await provider.CreateLock(_name).TryAcquireAsync(TimeSpan.FromDays(60), Cancellation));
     }
 
     [Theory]
@@ -74,7 +80,11 @@ public sealed class LockTests(BothServers servers)
         await using (await client.LockAsync(_name, cancellationToken: Cancellation))
         {
             waiting = new GranaryDistributedLock(_name, client).AcquireAsync(Generous, Cancellation);
-            await Eventually.Holds("it waits", async () => (await client.RangeAsync(KeyRange.Prefix($"{_name}/"), cancellationToken: Cancellation)).Count == 2, Generous, Cancellation);
+            await Eventually.Holds(
+                "it waits",
+                async () => (await client.RangeAsync(KeyRange.Prefix($"{_name}/"), cancellationToken: Cancellation)).Count == 2,
+                Generous,
+                Cancellation);
             Assert.False(waiting.IsCompleted);
         }
 
@@ -96,7 +106,8 @@ public sealed class LockTests(BothServers servers)
         await kept.DisposeAsync();
         Assert.False(isTold);
 
-        await using var lost = await new GranaryDistributedLock(_name, client, TimeSpan.FromSeconds(10)).AcquireAsync(cancellationToken: Cancellation);
+        await using var lost = await new GranaryDistributedLock(_name, client, TimeSpan.FromSeconds(10))
+            .AcquireAsync(cancellationToken: Cancellation);
         Assert.False(lost.HandleLostToken.IsCancellationRequested);
         await client.RevokeLeaseAsync((await client.GetAsync(lost.Key, Cancellation))!.LeaseId, Cancellation);
         await Eventually.Holds("it is told", () => Task.FromResult(lost.HandleLostToken.IsCancellationRequested), Generous, Cancellation);
@@ -178,9 +189,12 @@ public sealed class LockTests(BothServers servers)
     public async Task A_deleted_key_and_a_revoked_lease_are_signaled_before_the_next_renewal(Product product, bool revokes)
     {
         await using var client = To(product);
-        var handle = await new GranaryDistributedLock(_name, client, timeToLive: TimeSpan.FromHours(1)).AcquireAsync(cancellationToken: Cancellation);
+        var handle = await new GranaryDistributedLock(_name, client, timeToLive: TimeSpan.FromHours(1))
+            .AcquireAsync(cancellationToken: Cancellation);
         var lost = handle.HandleLostToken;
-        await (revokes ? client.RevokeLeaseAsync((await client.GetAsync(handle.Key, Cancellation))!.LeaseId, Cancellation) : (Task)client.DeleteAsync(handle.Key, cancellationToken: Cancellation));
+        await (revokes ? client.RevokeLeaseAsync(
+            (await client.GetAsync(handle.Key, Cancellation))!.LeaseId,
+            Cancellation) : (Task)client.DeleteAsync(handle.Key, cancellationToken: Cancellation));
         await Eventually.Holds("the loss is signaled", () => Task.FromResult(lost.IsCancellationRequested), Generous, Cancellation);
 
         await handle.DisposeAsync();

@@ -119,7 +119,8 @@ public sealed class AuthSigkillTests
         foreach (var name in (await auth.UserListAsync(new AuthUserListRequest(), cancellationToken: Cancellation)).Users)
         {
             users.Add(name, new SortedSet<string>(
-                (await auth.UserGetAsync(new AuthUserGetRequest { Name = name }, cancellationToken: Cancellation)).Roles, StringComparer.Ordinal));
+                (await auth.UserGetAsync(new AuthUserGetRequest { Name = name }, cancellationToken: Cancellation)).Roles,
+                StringComparer.Ordinal));
         }
 
         _roles.Clear();

@@ -84,7 +84,10 @@ public sealed class DamageTests
         var server = await Server.Start(Product.Granary, Cancellation);
         var kv = new KV.KVClient(server.Channel);
         var value = new byte[1000];
-        await Parallel.ForEachAsync(Enumerable.Range(0, Keys), new ParallelOptions { MaxDegreeOfParallelism = 32, CancellationToken = Cancellation }, async (i, token) =>
+        await Parallel.ForEachAsync(
+            Enumerable.Range(0, Keys),
+            new ParallelOptions { MaxDegreeOfParallelism = 32, CancellationToken = Cancellation },
+            async (i, token) =>
         {
             Random.Shared.NextBytes(value);
             await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"key-{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: token);

@@ -38,7 +38,8 @@ public sealed class FailedLogTests
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
         using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key") } }, Cancellation);
+        await watch.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key") } }, Cancellation);
         Assert.True(await watch.ResponseStream.MoveNext(Cancellation) && watch.ResponseStream.Current.Created);
         var durable = await Put(server, "key");
         Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
@@ -138,8 +139,10 @@ public sealed class FailedLogTests
     }
 
     private static async Task<long> Put(Server server, string key) =>
-        (await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key) }, cancellationToken: Cancellation)).Header.Revision;
+        (await new KV.KVClient(server.Channel).PutAsync(
+            new PutRequest { Key = ByteString.CopyFromUtf8(key) }, cancellationToken: Cancellation)).Header.Revision;
 
     private static async Task<long> Get(Server server, string key) =>
-        (await new KV.KVClient(server.Channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(key) }, cancellationToken: Cancellation)).Kvs.Single().ModRevision;
+        (await new KV.KVClient(server.Channel).RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFromUtf8(key) }, cancellationToken: Cancellation)).Kvs.Single().ModRevision;
 }

@@ -34,8 +34,14 @@ public sealed class FullDiskTests
             // Fills the disk completely, or leaves enough space for deletions and compactions.
             var leaving = round % 2 == 0 ? 0 : (80 + random.Next(20)) << 20;
             await HoldsWhileFull("a put is refused", () => IsRefused(server));
-            await HoldsWhileFull("/health says so", async () => await PlainHttp.Get(server.Address + "/health", Cancellation) is """{"health":"false","reason":"ALARM NOSPACE"}""" + "\n");
-            await HoldsWhileFull("etcdctl says so", async () => (await Tool.Etcdctl(server, Cancellation, "endpoint", "health")).All.Contains("NOSPACE", StringComparison.Ordinal));
+            await HoldsWhileFull(
+                "/health says so",
+                async () => await PlainHttp.Get(
+                    server.Address + "/health", Cancellation) is """{"health":"false","reason":"ALARM NOSPACE"}""" + "\n");
+            await HoldsWhileFull(
+                "etcdctl says so",
+                async () =>
+                    (await Tool.Etcdctl(server, Cancellation, "endpoint", "health")).All.Contains("NOSPACE", StringComparison.Ordinal));
 
             // Refills the disk each time, because the server releases some of its own space.
             Task HoldsWhileFull(string what, Func<Task<bool>> condition) => Eventually.Holds(
@@ -43,7 +49,8 @@ public sealed class FullDiskTests
                 async () =>
                 {
                     // A put is accepted while the store fits above the log's reserve, and slow writers keep the store small.
-                    var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new(), cancellationToken: Cancellation);
+                    var status = await new Maintenance.MaintenanceClient(server.Channel)
+                        .StatusAsync(new(), cancellationToken: Cancellation);
                     disk.Fill(Math.Min(leaving, SegmentLogOptions.ReservedDiskBytes + (status.DbSize * 3 / 4)));
                     return await condition();
                 },
@@ -86,7 +93,8 @@ public sealed class FullDiskTests
                 {
                     Random.Shared.NextBytes(value);
                     await kv.PutAsync(
-                        new PutRequest { Key = Bytes($"{round}/{puts}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Cancellation);
+                        new PutRequest { Key = Bytes($"{round}/{puts}"), Value = ByteString.CopyFrom(value) },
+                        cancellationToken: Cancellation);
                 }
             });
             Assert.Equal("etcdserver: mvcc: database space exceeded", refused.Status.Detail);
@@ -95,7 +103,8 @@ public sealed class FullDiskTests
             var deleted = await kv.DeleteRangeAsync(
                 new DeleteRangeRequest { Key = Bytes($"{round}/"), RangeEnd = Bytes($"{round}0") }, cancellationToken: Cancellation);
             Assert.Equal(puts, deleted.Deleted);
-            await kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision, Physical = true }, cancellationToken: Cancellation);
+            await kv.CompactAsync(
+                new CompactionRequest { Revision = deleted.Header.Revision, Physical = true }, cancellationToken: Cancellation);
             await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Cancellation);
             await Eventually.Holds("a put is taken", async () => !await IsRefused(server), Deadline, Cancellation);
         }

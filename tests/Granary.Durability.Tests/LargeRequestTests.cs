@@ -18,13 +18,15 @@ public sealed class LargeRequestTests
         await using var server = await Server.Start(Product.Granary, Cancellation, $"--max-request-bytes={100 << 20}");
         var kv = new KV.KVClient(server.Channel);
         var written = await kv.TxnAsync(TxnOf(Puts), cancellationToken: Cancellation);
-        var refused = await Assert.ThrowsAsync<RpcException>(async () => await kv.TxnAsync(TxnOf(Puts + 10), cancellationToken: Cancellation));
+        var refused = await Assert.ThrowsAsync<RpcException>(
+            async () => await kv.TxnAsync(TxnOf(Puts + 10), cancellationToken: Cancellation));
         Assert.Equal((StatusCode.InvalidArgument, "etcdserver: request is too large"), (refused.StatusCode, refused.Status.Detail));
         await server.Kill(Cancellation);
 
         await server.StartAgain(Cancellation);
         kv = new KV.KVClient(server.Channel);
-        var there = await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = Key(1000), CountOnly = true }, cancellationToken: Cancellation);
+        var there = await kv.RangeAsync(
+            new RangeRequest { Key = Key(0), RangeEnd = Key(1000), CountOnly = true }, cancellationToken: Cancellation);
         Assert.Equal((Puts, written.Header.Revision), (there.Count, there.Header.Revision));
         Assert.Equal(Value(7), (await kv.RangeAsync(new RangeRequest { Key = Key(7) }, cancellationToken: Cancellation)).Kvs[0].Value);
     }

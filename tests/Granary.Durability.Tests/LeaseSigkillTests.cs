@@ -23,7 +23,8 @@ public sealed class LeaseSigkillTests
         var kv = new KV.KVClient(server.Channel);
         await Task.WhenAll(Enumerable.Range(1, Leases).Select(async id =>
         {
-            await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = id == Leases ? 500 : TtlSeconds }, cancellationToken: Cancellation);
+            await leases.LeaseGrantAsync(
+                new LeaseGrantRequest { ID = id, TTL = id == Leases ? 500 : TtlSeconds }, cancellationToken: Cancellation);
             await kv.PutAsync(new PutRequest { Key = Key(id), Lease = id }, cancellationToken: Cancellation);
         }));
 
@@ -95,7 +96,8 @@ public sealed class LeaseSigkillTests
                     await kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Cancellation);
                 }
             }));
-            var revision = (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Cancellation)).Header.Revision;
+            var revision = (await leases.LeaseRevokeAsync(
+                new LeaseRevokeRequest { ID = 7 }, cancellationToken: Cancellation)).Header.Revision;
 
             // One of them is created again immediately.
             var again = await kv.PutAsync(new PutRequest { Key = Bytes("lease/10000") }, cancellationToken: Cancellation);
@@ -147,7 +149,8 @@ public sealed class LeaseSigkillTests
         await MustBeGoneAt(last + 1);
 
         last = await Fill(0);
-        var deleted = await new KV.KVClient(server.Channel).DeleteRangeAsync(new DeleteRangeRequest { Key = All.Key, RangeEnd = All.RangeEnd }, cancellationToken: Cancellation);
+        var deleted = await new KV.KVClient(server.Channel)
+            .DeleteRangeAsync(new DeleteRangeRequest { Key = All.Key, RangeEnd = All.RangeEnd }, cancellationToken: Cancellation);
         Assert.Equal((Keys, last + 1), (deleted.Deleted, deleted.Header.Revision));
         await server.Kill(Cancellation);
         await server.StartAgain(Cancellation);

@@ -41,7 +41,10 @@ public sealed partial class AuthorityTests : IAsyncLifetime
                     authority.Equals("evil.example", StringComparison.OrdinalIgnoreCase),
                     await client.IsServed(RawHttp2.RangeHeaders([.. target, ("origin", "http://evil.example")]), Cancellation));
 
-                var version = await client.Send(RawHttp2.RangeHeaders([.. target, (":method", "GET"), (":path", "/version"), ("content-type", null)]), [], Cancellation);
+                var version = await client.Send(
+                    RawHttp2.RangeHeaders([.. target, (":method", "GET"), (":path", "/version"), ("content-type", null)]),
+                    [],
+                    Cancellation);
                 Assert.Contains(Allowed().IsMatch(authority) ? "etcdserver" : "--host-whitelist", Encoding.ASCII.GetString(version!), StringComparison.Ordinal);
             });
         await _server.MustBeWell();

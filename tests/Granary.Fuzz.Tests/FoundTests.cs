@@ -50,7 +50,8 @@ public sealed class FoundTests(FuzzedServer server) : IClassFixture<FuzzedServer
     public async Task A_stream_that_ends_in_a_malformed_message_gets_an_error_and_no_fault_is_logged(string path, string frames)
     {
         using var client = Channels.RawHttp2(server.Server.Address);
-        var status = await RawGrpc.Call(client, path, Convert.FromHexString(frames), Cancellation).WaitAsync(FuzzedServer.Deadline, Cancellation);
+        var status = await RawGrpc.Call(client, path, Convert.FromHexString(frames), Cancellation)
+            .WaitAsync(FuzzedServer.Deadline, Cancellation);
         Assert.Equal(StatusCode.Internal, status.StatusCode);
         CallOracle.MustBeMapped(status.StatusCode, status.Detail, waits: false);
         await server.MustBeWell();

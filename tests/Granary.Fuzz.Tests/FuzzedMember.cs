@@ -100,7 +100,8 @@ internal sealed class FuzzedMember : ILoggerFactory, ILogger
     {
         using var connection = await PeerConnection.Connect(_options.PeerUrls[0], Hello, security: null, Cancellation);
         await connection.Send(request, Cancellation);
-        return await connection.Receive(PeerResponse.Parser, MessageLimits.StateBytes, Cancellation).AsTask().WaitAsync(ResponseTimeout, Cancellation);
+        return await connection.Receive(PeerResponse.Parser, MessageLimits.StateBytes, Cancellation).AsTask()
+            .WaitAsync(ResponseTimeout, Cancellation);
     }
 
     public async Task AssertHealthy()

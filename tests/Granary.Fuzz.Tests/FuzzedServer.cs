@@ -24,7 +24,8 @@ public sealed class FuzzedServer : IAsyncLifetime
 
     public ValueTask InitializeAsync() => Start();
 
-    public async ValueTask Start(params string[] flags) => Server = await TestSupport.Server.Start(Product.Granary, Cancellation, ["--engine=memory", "--bcrypt-cost=4", .. flags]);
+    public async ValueTask Start(params string[] flags) =>
+        Server = await TestSupport.Server.Start(Product.Granary, Cancellation, ["--engine=memory", "--bcrypt-cost=4", .. flags]);
 
     /// <summary>Connects to the server at an address other than its default one.</summary>
     public void Reach(string address) => _reached = Channels.To(address);

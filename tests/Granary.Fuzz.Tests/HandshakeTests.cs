@@ -197,7 +197,8 @@ public sealed class HandshakeTests : IAsyncLifetime
         using var accepted = await listener.AcceptTcpClientAsync(Cancellation);
         await using var stream = new SslStream(client.GetStream());
         var handshake = stream.AuthenticateAsClientAsync(
-            new SslClientAuthenticationOptions { TargetHost = "localhost", ApplicationProtocols = [SslApplicationProtocol.Http2] }, Cancellation);
+            new SslClientAuthenticationOptions { TargetHost = "localhost", ApplicationProtocols = [SslApplicationProtocol.Http2] },
+            Cancellation);
         var header = new byte[5];
         await accepted.GetStream().ReadExactlyAsync(header, Cancellation);
         var body = new byte[(header[3] << 8) | header[4]];

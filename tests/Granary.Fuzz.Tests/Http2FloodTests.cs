@@ -150,7 +150,8 @@ public sealed class Http2FloodTests : IAsyncDisposable
     private async Task Flood(string what, bool reads, int window, Func<Func<byte[]>> connection, params string[] flags)
     {
         await _server.Start(flags);
-        await new KV.KVClient(_server.Server.Channel).PutAsync(new PutRequest { Key = Large, Value = ByteString.CopyFrom(new byte[100_000]) }, cancellationToken: Cancellation);
+        await new KV.KVClient(_server.Server.Channel)
+            .PutAsync(new PutRequest { Key = Large, Value = ByteString.CopyFrom(new byte[100_000]) }, cancellationToken: Cancellation);
         await _server.MustBeWell();
         ServerMemory.ForgetPeak(_server.Server);
         var before = ServerMemory.Resident(_server.Server);
@@ -158,7 +159,8 @@ public sealed class Http2FloodTests : IAsyncDisposable
         ending.CancelAfter(Duration);
 
         // While the server keeps up, a flood's writes complete synchronously, and it would not return to this method before the time is up.
-        var floods = Enumerable.Range(0, Connections).Select(_ => Task.Run(() => Attack(reads, window, connection, ending.Token), Cancellation)).ToArray();
+        var floods = Enumerable.Range(0, Connections)
+            .Select(_ => Task.Run(() => Attack(reads, window, connection, ending.Token), Cancellation)).ToArray();
         var (asked, slowest) = (0, TimeSpan.Zero);
         while (!ending.IsCancellationRequested)
         {

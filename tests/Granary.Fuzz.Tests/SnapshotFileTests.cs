@@ -125,21 +125,35 @@ public sealed class SnapshotFileTests : IDisposable
     {
         await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--bcrypt-cost=4");
         var kv = new KV.KVClient(server.Channel);
-        await new Protos.Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 1000 }, cancellationToken: Cancellation);
+        await new Protos.Lease.LeaseClient(server.Channel)
+            .LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 1000 }, cancellationToken: Cancellation);
         for (var i = 0; i < 600; i++)
         {
-            await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"key{i % 400}"), Value = ByteString.CopyFrom(new byte[i % 90]), Lease = i % 7 == 0 ? 9 : 0 }, cancellationToken: Cancellation);
+            await kv.PutAsync(
+                new PutRequest
+                {
+                    Key = ByteString.CopyFromUtf8($"key{i % 400}"),
+                    Value = ByteString.CopyFrom(new byte[i % 90]),
+                    Lease = i % 7 == 0 ? 9 : 0,
+                },
+                cancellationToken: Cancellation);
         }
 
-        await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("large"), Value = ByteString.CopyFrom(new byte[9000]) }, cancellationToken: Cancellation);
-        await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("key1"), RangeEnd = ByteString.CopyFromUtf8("key2") }, cancellationToken: Cancellation);
+        await kv.PutAsync(
+            new PutRequest { Key = ByteString.CopyFromUtf8("large"), Value = ByteString.CopyFrom(new byte[9000]) },
+            cancellationToken: Cancellation);
+        await kv.DeleteRangeAsync(
+            new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("key1"), RangeEnd = ByteString.CopyFromUtf8("key2") },
+            cancellationToken: Cancellation);
         await kv.CompactAsync(new CompactionRequest { Revision = 150 }, cancellationToken: Cancellation);
         var auth = new Auth.AuthClient(server.Channel);
         await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "r" }, cancellationToken: Cancellation);
         await auth.UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = "a" }, cancellationToken: Cancellation);
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "ann", Role = "r" }, cancellationToken: Cancellation);
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
-        await maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace }, cancellationToken: Cancellation);
+        await maintenance.AlarmAsync(
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace },
+            cancellationToken: Cancellation);
         using var saved = new MemoryStream();
         using var snapshot = maintenance.Snapshot(new SnapshotRequest(), cancellationToken: Cancellation);
         await foreach (var part in snapshot.ResponseStream.ReadAllAsync(Cancellation))

@@ -38,7 +38,9 @@ public sealed class BatchEvaluationTests
                 Assert.Equal(
                     model.History.Skip(before).Select(change => (change.Revision, change.Key, change.KeyValue?.ToString())),
                     evaluation.Commits.SelectMany(commit => commit)
-                        .Select(effect => (effect.KeyValue.ModRevision, effect.KeyValue.Key, effect.IsDelete ? null : effect.KeyValue.ToString())));
+                        .Select(
+                            effect =>
+                                (effect.KeyValue.ModRevision, effect.KeyValue.Key, effect.IsDelete ? null : effect.KeyValue.ToString())));
                 Outcome.Of(() =>
                 {
                     model.Compact(compactions[i]);

@@ -41,7 +41,8 @@ internal sealed class ModelView(ModelStore store) : IKeyspaceView
     {
         private int _position = -1;
 
-        public CursorMove MoveNext(ref int budget) => budget-- <= 0 ? CursorMove.Paused : ++_position < pairs.Count ? CursorMove.KeyValue : CursorMove.End;
+        public CursorMove MoveNext(ref int budget) =>
+            budget-- <= 0 ? CursorMove.Paused : ++_position < pairs.Count ? CursorMove.KeyValue : CursorMove.End;
 
         public ReadOnlySpan<byte> Key => pairs[_position].Key.Span;
 

@@ -101,7 +101,10 @@ public sealed class HistoryCheckerTests
         Finds("condition did not hold", Changed(1, static call => call with { Operation = (Operation.Write)call.Operation with { IfModRevision = 0 } }));
 
     [Fact]
-    public void A_value_that_no_client_wrote_is_found() => Finds("nobody has written", Kept with { Log = [.. Kept.Log, new Change(12, "x", "x", null)], Final = [.. Kept.Final, new Pair("x", "x", 12)] });
+    public void A_value_that_no_client_wrote_is_found() =>
+        Finds(
+            "nobody has written",
+            Kept with { Log = [.. Kept.Log, new Change(12, "x", "x", null)], Final = [.. Kept.Final, new Pair("x", "x", 12)] });
 
     [Fact]
     public void A_deletion_without_a_call_is_found() => Finds(

@@ -53,7 +53,8 @@ public sealed class MachineTests
 
         machine.StepClock(TimeSpan.FromDays(1));
         Assert.True(await machine.Freeze(() => Task.Delay(TimeSpan.FromSeconds(lease.TTL), Cancellation), Cancellation));
-        Assert.True((await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID }, cancellationToken: Cancellation)).TTL > 0);
+        Assert.True(
+            (await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID }, cancellationToken: Cancellation)).TTL > 0);
         await Eventually.Holds("the server reports the next day", IsAhead, Generous, Cancellation);
 
         async Task<bool> IsAhead()

@@ -59,7 +59,8 @@ public sealed class SwarmTests
     private Task RunAll(IEnumerable<Scenario> scenarios)
     {
         var jobs = Tier.Count(quick: 2, full: 2, "GRANARY_NEMESIS_JOBS");
-        return Parallel.ForEachAsync(scenarios, new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = Cancellation }, Run);
+        return Parallel.ForEachAsync(
+            scenarios, new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = Cancellation }, Run);
     }
 
     private async ValueTask Run(Scenario scenario, CancellationToken cancellationToken)

@@ -115,7 +115,8 @@ public sealed class ClusterTests(BothServers servers)
         await Eventually.Holds("it is reminded by another silo", async () => await again.Count() >= before + 2, Generous, Cancellation);
         await again.End();
         await using var store = new GranaryClient(servers.Of(product).Address);
-        Assert.Equal(0, (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/reminders/"), cancellationToken: Cancellation)).Count);
+        Assert.Equal(
+            0, (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/reminders/"), cancellationToken: Cancellation)).Count);
         await later.StopAsync(Cancellation);
 
         static IRemindedGrain Reminded(IHost silo) => silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IRemindedGrain>("reminded");
@@ -134,17 +135,24 @@ public sealed class ClusterTests(BothServers servers)
         // A lost lease is acquired again, and the others are kept.
         var kept = (await Tokens())[1..];
         await store.RevokeLeaseAsync(long.Parse((await Tokens())[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture), Cancellation);
-        await Eventually.Holds("it has all again", async () => await Tokens() is { Count: Queues } now && kept.All(now.Contains), Generous, Cancellation);
+        await Eventually.Holds(
+            "it has all again", async () => await Tokens() is { Count: Queues } now && kept.All(now.Contains), Generous, Cancellation);
         var before = await Tokens();
         using var second = await Silo(product, clusterId, "second");
-        await Eventually.Holds("the other one has some of them", async () => await Tokens() is { Count: Queues } now && now.Except(before).Count() == Queues / 2, Generous, Cancellation);
+        await Eventually.Holds(
+            "the other one has some of them",
+            async () => await Tokens() is { Count: Queues } now && now.Except(before).Count() == Queues / 2,
+            Generous,
+            Cancellation);
         await second.StopAsync(Cancellation);
         await Eventually.Holds("the one that is left has all", async () => await Tokens() is { Count: Queues }, Generous, Cancellation);
         await first.StopAsync(Cancellation);
         await Eventually.Holds("nobody has any", async () => await Tokens() is [], Generous, Cancellation);
 
         async Task<List<string>> Tokens() =>
-            [.. (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/leases/"), cancellationToken: Cancellation)).KeyValues.Select(static pair => pair.Value.ToString())];
+            [.. (await store.RangeAsync(
+                KeyRange.Prefix($"orleans/{clusterId}/leases/"),
+                cancellationToken: Cancellation)).KeyValues.Select(static pair => pair.Value.ToString())];
     }
 
     [Theory]
@@ -171,7 +179,8 @@ public sealed class ClusterTests(BothServers servers)
             Cancellation);
 
         // The directory also contains Orleans' own grains.
-        var entries = (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/directory/default/grains/counter"), cancellationToken: Cancellation)).KeyValues;
+        var entries = (await store.RangeAsync(
+            KeyRange.Prefix($"orleans/{clusterId}/directory/default/grains/counter"), cancellationToken: Cancellation)).KeyValues;
         Assert.Equal(silos.Count, entries.Count);
         var secondPort = second.Services.GetRequiredService<global::Orleans.Runtime.ILocalSiloDetails>().SiloAddress.Endpoint.Port;
         Assert.Equal(silos.Count(static name => name == "second"), entries.Count(entry => entry.Value.ToString().Contains($":{secondPort}@", StringComparison.Ordinal)));
@@ -179,7 +188,9 @@ public sealed class ClusterTests(BothServers servers)
         await second.StopAsync(Cancellation);
         await Eventually.Holds(
             "nothing of it is left",
-            async () => !(await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/directory/default/"), cancellationToken: Cancellation)).KeyValues
+            async () =>
+                !(await store.RangeAsync(
+                    KeyRange.Prefix($"orleans/{clusterId}/directory/default/"), cancellationToken: Cancellation)).KeyValues
                 .Any(entry => $"{entry.Key} {entry.Value}".Contains($":{secondPort}@", StringComparison.Ordinal)),
             Generous,
             Cancellation);

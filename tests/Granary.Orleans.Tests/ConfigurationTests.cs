@@ -25,7 +25,8 @@ public sealed class ConfigurationTests
         await client.StartAsync(Cancellation);
 
         Assert.Equal(7, await client.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("configured").Add(7));
-        var keys = (await silo.Services.GetRequiredService<IGranaryClient>().RangeAsync(KeyRange.Prefix("orleans/"), cancellationToken: Cancellation)).KeyValues;
+        var keys = (await silo.Services.GetRequiredService<IGranaryClient>().RangeAsync(
+            KeyRange.Prefix("orleans/"), cancellationToken: Cancellation)).KeyValues;
         Assert.Superset(new HashSet<string> { "membership", "storage", "directory" }, keys.Select(static one => one.Key.ToString().Split('/')[2]).ToHashSet());
         Assert.IsType<Reminders.GranaryReminderTable>(silo.Services.GetRequiredService<IReminderTable>());
         await client.StopAsync(Cancellation);

@@ -72,7 +72,8 @@ public sealed class GrainDirectoryTests(BothServers servers)
         var directory = Directory(client);
         var before = Address(First);
         await directory.Register(before, Cancellation);
-        var learned = await Task.WhenAll(Enumerable.Range(0, 32).Select(async _ => await directory.Register(Address(Second), before, Cancellation)));
+        var learned = await Task.WhenAll(
+            Enumerable.Range(0, 32).Select(async _ => await directory.Register(Address(Second), before, Cancellation)));
         Assert.NotEqual(before, learned[0]);
         Assert.All(learned, one => Assert.Equal(learned[0], one));
         Assert.Equal(learned[0], await directory.Lookup(Grain, Cancellation));

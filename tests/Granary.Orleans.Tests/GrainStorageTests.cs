@@ -15,7 +15,7 @@ namespace Granary.Orleans.Tests;
 /// </summary>
 public sealed class GrainStorageTests(BothServers servers)
 {
-    private const int ChunkBytes = 100_000;
+    private const int PieceBytes = 100_000;
 
     private static readonly GrainId Grain = GrainId.Create("test", "grain/with/slashes");
 
@@ -101,7 +101,7 @@ public sealed class GrainStorageTests(BothServers servers)
 
         // The losing writers leave nothing: only the state's key remains and, for a chunked state, the chunks and the key that locates
         // them.
-        var pieces = (Serializer.Serialize(last.State).ToMemory().Length + ChunkBytes - 1) / ChunkBytes;
+        var pieces = (Serializer.Serialize(last.State).ToMemory().Length + PieceBytes - 1) / PieceBytes;
         Assert.Equal(pieces == 1 ? 1 : pieces + 2, (await Keys(client)).Count);
     }
 
@@ -141,8 +141,8 @@ public sealed class GrainStorageTests(BothServers servers)
         options.Endpoints.Add(servers.Of(product).Address);
         await using var client = new GranaryClient(options);
         var defaults = new GranaryGrainStorageOptions();
-        var storage = Storage(client, defaults.ChunkBytes);
-        var state = new GrainState<Blob>(new Blob(new byte[(32 * defaults.ChunkBytes) - 1000]));
+        var storage = Storage(client, defaults.PieceBytes);
+        var state = new GrainState<Blob>(new Blob(new byte[(32 * defaults.PieceBytes) - 1000]));
         for (var i = 0; i < 2; i++)
         {
             Random.Shared.NextBytes(state.State!.Bytes);
@@ -160,17 +160,18 @@ public sealed class GrainStorageTests(BothServers servers)
     public async Task A_state_that_is_too_large_is_refused_and_says_how_large_it_may_be(Product product)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
-        var refused = await Assert.ThrowsAsync<ArgumentException>(() => Storage(client).WriteStateAsync("s", Grain, new GrainState<Blob>(new Blob(new byte[33 * ChunkBytes]))));
-        Assert.Contains(nameof(GranaryGrainStorageOptions.ChunkBytes), refused.Message, StringComparison.Ordinal);
+        var refused = await Assert.ThrowsAsync<ArgumentException>(
+            () => Storage(client).WriteStateAsync("s", Grain, new GrainState<Blob>(new Blob(new byte[33 * PieceBytes]))));
+        Assert.Contains(nameof(GranaryGrainStorageOptions.PieceBytes), refused.Message, StringComparison.Ordinal);
         Assert.Empty(await Keys(client));
     }
 
     private async Task<IReadOnlyList<KeyValue>> Keys(GranaryClient client) =>
         (await client.RangeAsync(KeyRange.Prefix($"orleans/{_service}/"), cancellationToken: Cancellation)).KeyValues;
 
-    private GranaryGrainStorage Storage(GranaryClient client, int pieceBytes = ChunkBytes) => new(
+    private GranaryGrainStorage Storage(GranaryClient client, int pieceBytes = PieceBytes) => new(
         "Default",
-        new GranaryGrainStorageOptions { ChunkBytes = pieceBytes, GrainStorageSerializer = Serializer },
+        new GranaryGrainStorageOptions { PieceBytes = pieceBytes, GrainStorageSerializer = Serializer },
         client,
         Options.Create(new ClusterOptions { ServiceId = _service }),
         Services.GetRequiredService<IActivatorProvider>());

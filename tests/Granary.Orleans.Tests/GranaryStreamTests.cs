@@ -22,7 +22,8 @@ public sealed class GranaryStreamTests(BothServers servers)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         using var silo = await Silo(servers.Of(product));
-        var first = (await client.Txn().Then(Op.Put(_prefix + "a/1", "1"), Op.Put(_prefix + "b/1", "1"), Op.Put(_prefix + "a/2", "1")).CommitAsync(Cancellation)).Revision;
+        var first = (await client.Txn().Then(
+            Op.Put(_prefix + "a/1", "1"), Op.Put(_prefix + "b/1", "1"), Op.Put(_prefix + "a/2", "1")).CommitAsync(Cancellation)).Revision;
         var second = (await client.PutAsync(_prefix + "c/1", "1", cancellationToken: Cancellation)).Revision;
         var grain = Grain(silo, "follower");
         await grain.Follow(_prefix + "a/", first);

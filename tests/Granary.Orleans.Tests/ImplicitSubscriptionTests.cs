@@ -28,7 +28,8 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         var before = await client.PutAsync(Key("/a"), "0", cancellationToken: Cancellation);
         using var silo = await Silo(server);
         await IsFollowed(client);
-        var first = (await client.Txn().Then(Op.Put(Key("/a"), "1"), Op.Put(Key(), "1"), Op.Put(Key("0/a"), "1")).CommitAsync(Cancellation)).Revision;
+        var first = (await client.Txn().Then(
+            Op.Put(Key("/a"), "1"), Op.Put(Key(), "1"), Op.Put(Key("0/a"), "1")).CommitAsync(Cancellation)).Revision;
         foreach (var name in (string[])["", " /x", "\t", "\u2003/x", new string('n', 1_000_000)])
         {
             await client.PutAsync(ToldGrain.Prefix + name, "names no grain", cancellationToken: Cancellation);

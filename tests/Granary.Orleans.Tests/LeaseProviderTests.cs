@@ -80,7 +80,9 @@ public sealed class LeaseProviderTests(BothServers servers)
         Assert.Single(results, static one => one.StatusCode == ResponseCode.OK);
         Assert.All(results.Where(static one => one.StatusCode != ResponseCode.OK), static one => Assert.Equal(ResponseCode.LeaseNotAvailable, one.StatusCode));
         var token = results.Single(static one => one.StatusCode == ResponseCode.OK).AcquiredLease!.Token;
-        Assert.Equal(token, (await client.GetAsync($"orleans/{_service}/leases/{Uri.EscapeDataString(Category)}/1", Cancellation))!.Value.ToString());
+        Assert.Equal(
+            token,
+            (await client.GetAsync($"orleans/{_service}/leases/{Uri.EscapeDataString(Category)}/1", Cancellation))!.Value.ToString());
         await leases.Release(Category, [results.Single(static one => one.StatusCode == ResponseCode.OK).AcquiredLease!]);
         Assert.Equal(0, (await client.RangeAsync(KeyRange.Prefix($"orleans/{_service}/"), cancellationToken: Cancellation)).Count);
     }

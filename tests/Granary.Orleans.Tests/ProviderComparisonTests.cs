@@ -97,7 +97,8 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
                 }
             }
         })).ToList();
-        await Eventually.Holds("some are written", () => Task.FromResult(Volatile.Read(ref acknowledged) >= Writers), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "some are written", () => Task.FromResult(Volatile.Read(ref acknowledged) >= Writers), TimeSpan.FromSeconds(60), Cancellation);
         await stores.Restart(kind, Cancellation);
         await Task.WhenAll(writers);
         Assert.InRange((await Read(storage)).State!.Count, acknowledged, acknowledged + unknown);
@@ -111,8 +112,10 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
         var table = stores.Reminders(kind);
         var start = new DateTime(2026, 11, 30, 12, 0, 0, DateTimeKind.Utc);
         Assert.Null(await table.ReadRow(_grain, "wake", Cancellation));
-        var first = await table.UpsertRow(new ReminderEntry { GrainId = _grain, ReminderName = "wake", StartAt = start, Period = TimeSpan.FromDays(40) }, Cancellation);
-        var second = await table.UpsertRow(new ReminderEntry { GrainId = _grain, ReminderName = "wake", StartAt = start, Period = TimeSpan.FromHours(1) }, Cancellation);
+        var first = await table.UpsertRow(
+            new ReminderEntry { GrainId = _grain, ReminderName = "wake", StartAt = start, Period = TimeSpan.FromDays(40) }, Cancellation);
+        var second = await table.UpsertRow(
+            new ReminderEntry { GrainId = _grain, ReminderName = "wake", StartAt = start, Period = TimeSpan.FromHours(1) }, Cancellation);
         Assert.NotEqual(first, second);
         var read = (await table.ReadRow(_grain, "wake", Cancellation))!;
         Assert.Equal((start, TimeSpan.FromHours(1), second), (read.StartAt, read.Period, read.ETag));
@@ -164,7 +167,8 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
         var table = await stores.NewMembership(kind);
         await Task.WhenAll(Enumerable.Range(1, Silos).Select(async number =>
         {
-            while (!await table.InsertRowAsync(MembershipTableTests.Entry(number), (await table.ReadAllAsync(Cancellation)).Version.Next(), Cancellation))
+            while (!await table.InsertRowAsync(
+                MembershipTableTests.Entry(number), (await table.ReadAllAsync(Cancellation)).Version.Next(), Cancellation))
             {
                 Cancellation.ThrowIfCancellationRequested();
             }

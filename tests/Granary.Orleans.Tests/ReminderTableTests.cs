@@ -26,7 +26,8 @@ public sealed class ReminderTableTests(BothServers servers)
         var start = new DateTime(2026, 11, 30, 12, 0, 0, 123, DateTimeKind.Utc).AddTicks(4567);
         Assert.Null(await table.ReadRow(grain, "wake/up", Cancellation));
 
-        var first = await table.UpsertRow(new ReminderEntry { GrainId = grain, ReminderName = "wake/up", StartAt = start, Period = TimeSpan.FromDays(40) }, Cancellation);
+        var first = await table.UpsertRow(
+            new ReminderEntry { GrainId = grain, ReminderName = "wake/up", StartAt = start, Period = TimeSpan.FromDays(40) }, Cancellation);
         var read = (await table.ReadRow(grain, "wake/up", Cancellation))!;
         Assert.Equal((grain, "wake/up", start, TimeSpan.FromDays(40), first), (read.GrainId, read.ReminderName, read.StartAt, read.Period, read.ETag));
         Assert.Equal(DateTimeKind.Utc, read.StartAt.Kind);
@@ -55,8 +56,11 @@ public sealed class ReminderTableTests(BothServers servers)
             await table.UpsertRow(Reminder(GrainId.Create("test", grain), name), Cancellation);
         }
 
-        Assert.Equal(["1", "2"], (await table.ReadRows(GrainId.Create("test", "a"), Cancellation)).Reminders.Select(static one => one.ReminderName).Order());
-        Assert.Equal(["3"], (await table.ReadRows(GrainId.Create("test", "a/"), Cancellation)).Reminders.Select(static one => one.ReminderName));
+        Assert.Equal(
+            ["1", "2"],
+            (await table.ReadRows(GrainId.Create("test", "a"), Cancellation)).Reminders.Select(static one => one.ReminderName).Order());
+        Assert.Equal(
+            ["3"], (await table.ReadRows(GrainId.Create("test", "a/"), Cancellation)).Reminders.Select(static one => one.ReminderName));
         var other = new GranaryReminderTable(client, Options.Create(new ClusterOptions { ServiceId = _service + "0" }));
         Assert.Empty((await other.ReadRows(0, 0, Cancellation)).Reminders);
         await other.TestOnlyClearTable(Cancellation);
@@ -83,7 +87,8 @@ public sealed class ReminderTableTests(BothServers servers)
             foreach (var end in bounds)
             {
                 var expected = hashes.Where(hash => begin < end ? hash > begin && hash <= end : hash > begin || hash <= end);
-                var read = (await table.ReadRows(begin, end, Cancellation)).Reminders.Select(static one => one.GrainId.GetUniformHashCode()).Order();
+                var read = (await table.ReadRows(begin, end, Cancellation)).Reminders.Select(static one => one.GrainId.GetUniformHashCode())
+                    .Order();
                 Assert.True(expected.SequenceEqual(read), $"({begin:x8}, {end:x8}]: {read.Count()} in place of {expected.Count()}");
             }
         }
@@ -97,7 +102,8 @@ public sealed class ReminderTableTests(BothServers servers)
         var table = Table(client);
         foreach (var numbers in Enumerable.Range(0, 2500).Chunk(100))
         {
-            await Task.WhenAll(numbers.Select(number => table.UpsertRow(Reminder(GrainId.Create("test", $"{number}"), "only"), Cancellation)));
+            await Task.WhenAll(
+                numbers.Select(number => table.UpsertRow(Reminder(GrainId.Create("test", $"{number}"), "only"), Cancellation)));
         }
 
         var compacting = Task.Run(
@@ -105,7 +111,9 @@ public sealed class ReminderTableTests(BothServers servers)
             {
                 for (var i = 0; i < 300; i++)
                 {
-                    await client.CompactAsync((await client.PutAsync("other", "changed", cancellationToken: Cancellation)).Revision, cancellationToken: Cancellation);
+                    await client.CompactAsync(
+                        (await client.PutAsync("other", "changed", cancellationToken: Cancellation)).Revision,
+                        cancellationToken: Cancellation);
                 }
             },
             Cancellation);

@@ -49,7 +49,8 @@ public sealed class ClusterTests
         await using var cluster = new SimulatedCluster(voters: 1, spares: 1);
         await cluster.Start(1);
         var term = (await cluster.Write()).Leader.Term!;
-        Assert.Equal(EtcdError.NotEnoughStartedMembers, (await Assert.ThrowsAsync<EtcdException>(() => term.RemoveVoter(1, Cancellation))).Error);
+        Assert.Equal(
+            EtcdError.NotEnoughStartedMembers, (await Assert.ThrowsAsync<EtcdException>(() => term.RemoveVoter(1, Cancellation))).Error);
         Assert.Equal(EtcdError.LearnerNotReady, (await Assert.ThrowsAsync<EtcdException>(() => term.AddVoter(2, Cancellation))).Error);
         Assert.Equal([1UL], (await cluster.Converge()).Log.Voters.Ids);
     }
@@ -215,7 +216,10 @@ public sealed class ClusterTests
         await using var cluster = new SimulatedCluster(2);
         await cluster.StartAll();
         MemberProcess? remaining = null;
-        await Change(cluster, _ => (remaining = cluster.Leader)?.Term?.RemoveVoter(3 - remaining.Id, Cancellation) ?? throw new EtcdException(EtcdError.LeaderChanged));
+        await Change(
+            cluster,
+            _ => (remaining = cluster.Leader)?.Term?.RemoveVoter(3 - remaining.Id, Cancellation)
+                ?? throw new EtcdException(EtcdError.LeaderChanged));
         await Task.WhenAll(cluster.Crash(1), cluster.Crash(2));
         await cluster.Start(remaining!.Id);
         Assert.Equal([remaining.Id], (await cluster.Write()).Leader.Log.Voters.Ids);
@@ -227,7 +231,9 @@ public sealed class ClusterTests
         await using var cluster = new SimulatedCluster(1);
         await cluster.StartAll();
         var term = (await cluster.Write()).Leader.Term!;
-        Assert.Equal(EtcdError.RequestTooLarge, (await Assert.ThrowsAsync<EtcdException>(() => term.Propose(new byte[1 << 16], Cancellation))).Error);
+        Assert.Equal(
+            EtcdError.RequestTooLarge,
+            (await Assert.ThrowsAsync<EtcdException>(() => term.Propose(new byte[1 << 16], Cancellation))).Error);
         Assert.Equal(await term.Propose("a"u8.ToArray(), Cancellation) + 1, await term.Propose("b"u8.ToArray(), Cancellation));
     }
 

@@ -111,7 +111,8 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
     [Fact]
     public async Task An_append_that_matches_nothing_counts_as_a_heartbeat()
     {
-        Assert.False((await _node.Handle(Heartbeat with { PreviousIndex = RaftIndex.MaxValue, PreviousTerm = 0, CommitIndex = 0 })).IsAccepted);
+        Assert.False(
+            (await _node.Handle(Heartbeat with { PreviousIndex = RaftIndex.MaxValue, PreviousTerm = 0, CommitIndex = 0 })).IsAccepted);
         Assert.Equal((2, 1, 2UL), (_log.Term, _log.LastIndex, _node.Leader?.MemberId));
     }
 
@@ -183,8 +184,10 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
         Assert.True(_node.TryGetLeadership(out var term, out var termEnded));
         await _node.Resign();
         Assert.True(termEnded.IsCancellationRequested);
-        Assert.True(LibraryCluster.IsEndOfTerm(await Assert.ThrowsAnyAsync<Exception>(() => _node.ForceReplicationAsync(Cancellation).AsTask())));
-        var rejection = await Assert.ThrowsAsync<EtcdException>(() => _node.Propose(new RaftEntry(term, EntryKind.Data, default), Cancellation));
+        Assert.True(
+            LibraryCluster.IsEndOfTerm(await Assert.ThrowsAnyAsync<Exception>(() => _node.ForceReplicationAsync(Cancellation).AsTask())));
+        var rejection = await Assert.ThrowsAsync<EtcdException>(
+            () => _node.Propose(new RaftEntry(term, EntryKind.Data, default), Cancellation));
         Assert.Equal(EtcdError.LeaderChanged, rejection.Error);
     }
 

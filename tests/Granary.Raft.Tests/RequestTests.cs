@@ -43,7 +43,11 @@ public sealed class RequestTests
         Assert.Equal([typeof(RaftRequest.Append), typeof(RaftRequest.Ping)], transport.Sent.Select(static request => request.GetType()));
 
         responding.SetResult();
-        await TestSupport.Eventually.Holds("a request succeeds", async () => await Record.ExceptionAsync(() => link.Send(heartbeat, Cancellation)) is null, TimeSpan.FromSeconds(60), Cancellation);
+        await TestSupport.Eventually.Holds(
+            "a request succeeds",
+            async () => await Record.ExceptionAsync(() => link.Send(heartbeat, Cancellation)) is null,
+            TimeSpan.FromSeconds(60),
+            Cancellation);
     }
 
     [Fact]
@@ -74,7 +78,8 @@ public sealed class RequestTests
         using var log = new RaftLog(cluster[1].Disk.Open);
         await log.Bootstrap(new VoterSet([1, 2, 3]), term: 1);
         var transport = new Recorder(static _ => throw new IOException("refused"));
-        await using var node = await RaftNode.Start(log, new RaftOptions(1, Slow), transport, snapshots: null!, NullLogger.Instance, Cancellation);
+        await using var node = await RaftNode.Start(
+            log, new RaftOptions(1, Slow), transport, snapshots: null!, NullLogger.Instance, Cancellation);
         var entry = new RaftEntry(2, EntryKind.Data, default);
         await node.Handle(new RaftRequest.Append(From: 2, Term: 2, PreviousIndex: 1, PreviousTerm: 1, [entry, entry], CommitIndex: 1));
 
@@ -129,7 +134,9 @@ public sealed class RequestTests
 
         async Task AssertDoesNotCampaign()
         {
-            Assert.Equal(PreVoteResult.RejectedByFollower, (await voter.PreVoteAsync(log.Term.Value, log.LastIndex.Value, log.Term.Value, Cancellation)).Value);
+            Assert.Equal(
+                PreVoteResult.RejectedByFollower,
+                (await voter.PreVoteAsync(log.Term.Value, log.LastIndex.Value, log.Term.Value, Cancellation)).Value);
             Assert.False((await voter.VoteAsync((log.Term + 1).Value, log.LastIndex.Value, log.Term.Value, Cancellation)).Value);
             Assert.Empty(transport.Sent);
         }

@@ -16,7 +16,10 @@ public sealed class FeatureFlagsTests : SampleTest
 
         await client.Txn().Then(Op.Put("flags/Flags/dark-mode", "false"), Op.Put("flags/Flags/beta", "true")).CommitAsync(Cancellation);
         await Eventually.Holds(
-            "it has changed", async () => await sample.Get("", Cancellation) == """{"beta":true,"dark-mode":false}""", Extended, Cancellation);
+            "it has changed",
+            async () => await sample.Get("", Cancellation) == """{"beta":true,"dark-mode":false}""",
+            Extended,
+            Cancellation);
         await sample.Stop(Cancellation);
     }
 }

@@ -24,6 +24,7 @@ public sealed class FollowingGrainTests : SampleTest
         await Has("""{"config/size":"large"}""");
         await sample.Stop(Cancellation);
 
-        Task Has(string all) => Eventually.Holds($"it has {all}", async () => await sample.Get("config", Cancellation) == all, Extended, Cancellation);
+        Task Has(string all) =>
+            Eventually.Holds($"it has {all}", async () => await sample.Get("config", Cancellation) == all, Extended, Cancellation);
     }
 }

@@ -47,7 +47,8 @@ public sealed class JobServerTests : SampleTest
             RangeResult? done = null;
             await Eventually.Holds(
                 "all are done",
-                async () => (done = await client.RangeAsync(KeyRange.Prefix("done/"), cancellationToken: Cancellation)).KeyValues.Count == all,
+                async () =>
+                    (done = await client.RangeAsync(KeyRange.Prefix("done/"), cancellationToken: Cancellation)).KeyValues.Count == all,
                 Extended,
                 Cancellation);
             Assert.All(done!.KeyValues, pair => Assert.Equal((1, $"HELLO {pair.Key.ToString()[5..].ToUpperInvariant()}"), (pair.Version, pair.Value.ToString())));
@@ -122,7 +123,10 @@ public sealed class JobServerTests : SampleTest
 
         await using var sample = Sample.Run("OrleansClient", address, "--gateway", gateway, "--text", "good morning");
         await Eventually.Holds(
-            "the client has printed the result", () => Task.FromResult(sample.Lines.Contains("Result: GOOD MORNING")), Extended, Cancellation);
+            "the client has printed the result",
+            () => Task.FromResult(sample.Lines.Contains("Result: GOOD MORNING")),
+            Extended,
+            Cancellation);
         await server.Stop(Cancellation);
     }
 
@@ -134,7 +138,10 @@ public sealed class JobServerTests : SampleTest
     });
 
     private static Task Does(GranaryClient client, string job) => Eventually.Holds(
-        $"job {job} is done", () => IsAnswered(async () => await client.GetAsync("done/" + job, Cancellation) is not null), Extended, Cancellation);
+        $"job {job} is done",
+        () => IsAnswered(async () => await client.GetAsync("done/" + job, Cancellation) is not null),
+        Extended,
+        Cancellation);
 
     // A job whose response was lost may already be stored, or even processed.
     private static Task Takes(GranaryClient client, string job) => Eventually.Holds(

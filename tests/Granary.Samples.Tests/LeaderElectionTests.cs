@@ -35,7 +35,8 @@ public sealed class LeaderElectionTests : SampleTest
                 Extended,
                 Cancellation);
             var before = Revisions(leader).Count;
-            await Eventually.Holds("the first continues", () => Task.FromResult(Revisions(leader).Count > before + 1), Extended, Cancellation);
+            await Eventually.Holds(
+                "the first continues", () => Task.FromResult(Revisions(leader).Count > before + 1), Extended, Cancellation);
             Assert.Empty(Revisions(candidate));
         }
     }

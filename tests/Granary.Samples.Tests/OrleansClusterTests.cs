@@ -69,7 +69,8 @@ public sealed class OrleansClusterTests : SampleTest
         await second.Get("numbers", Cancellation);
         await Eventually.Holds(
             "keys are followed",
-            async () => (await client.RangeAsync(KeyRange.Prefix("orleans/samples/subscriptions/"), cancellationToken: Cancellation)).Count == 1,
+            async () =>
+                (await client.RangeAsync(KeyRange.Prefix("orleans/samples/subscriptions/"), cancellationToken: Cancellation)).Count == 1,
             Extended,
             Cancellation);
         using var writing = new CancellationTokenSource();

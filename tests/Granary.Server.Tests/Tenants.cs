@@ -29,7 +29,8 @@ internal static class Tenants
 
     public static async Task<Metadata> Headers(InProcessServer server, string name)
     {
-        var login = await new Protos.Auth.AuthClient(server.Channel).AuthenticateAsync(new Protos.AuthenticateRequest { Name = name, Password = name }, cancellationToken: Cancellation);
+        var login = await new Protos.Auth.AuthClient(server.Channel)
+            .AuthenticateAsync(new Protos.AuthenticateRequest { Name = name, Password = name }, cancellationToken: Cancellation);
         return new Metadata { { "token", login.Token } };
     }
 }

@@ -36,7 +36,9 @@ public sealed class CommandTests : SnapshotTest
         Assert.Equal((await Tool.Etcdctl(granary, Cancellation, "--user", "root:pw", "auth", "status")).Output, status.Output);
 
         await using var imported = Server.NotStarted(Product.Granary);
-        MustSucceed(await Tool.Granary(Cancellation, "import", "--from", granary.Endpoint, "--user", "root:pw", "--data-dir", imported.DataDirectory));
+        MustSucceed(
+            await Tool.Granary(
+                Cancellation, "import", "--from", granary.Endpoint, "--user", "root:pw", "--data-dir", imported.DataDirectory));
         await imported.StartAgain(Cancellation);
         await MustDemandUsers(imported);
     }
@@ -67,9 +69,18 @@ public sealed class CommandTests : SnapshotTest
     {
         Assert.Contains("user name is empty", (await Tool.Etcdctl(server, Cancellation, "get", "mine")).Error, StringComparison.Ordinal);
         Assert.Equal("mine\n2\n", (await Tool.Etcdctl(server, Cancellation, "--user", "ann:öä", "get", "mine")).Output);
-        Assert.Contains("permission denied", (await Tool.Etcdctl(server, Cancellation, "--user", "ann:öä", "get", "secret")).Error, StringComparison.Ordinal);
-        Assert.Contains("permission denied", (await Tool.Etcdctl(server, Cancellation, "--user", "ann:öä", "put", "mine", "3")).Error, StringComparison.Ordinal);
-        Assert.Contains("authentication failed", (await Tool.Etcdctl(server, Cancellation, "--user", "ann:wrong", "get", "mine")).Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "permission denied",
+            (await Tool.Etcdctl(server, Cancellation, "--user", "ann:öä", "get", "secret")).Error,
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "permission denied",
+            (await Tool.Etcdctl(server, Cancellation, "--user", "ann:öä", "put", "mine", "3")).Error,
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "authentication failed",
+            (await Tool.Etcdctl(server, Cancellation, "--user", "ann:wrong", "get", "mine")).Error,
+            StringComparison.Ordinal);
         Assert.Equal("secret\n1\n", (await Tool.Etcdctl(server, Cancellation, "--user", "root:pw", "get", "secret")).Output);
     }
 
@@ -101,7 +112,8 @@ public sealed class CommandTests : SnapshotTest
         var file = await Save(server, "some.db");
         var bytes = await File.ReadAllBytesAsync(file, Cancellation);
         bytes[5000] ^= 1;
-        await File.WriteAllBytesAsync(file, damage switch { "changed" => bytes, "cut" => bytes[..^500], _ => "not a snapshot"u8.ToArray() }, Cancellation);
+        await File.WriteAllBytesAsync(
+            file, damage switch { "changed" => bytes, "cut" => bytes[..^500], _ => "not a snapshot"u8.ToArray() }, Cancellation);
         var refused = await Tool.Granary(Cancellation, "snapshot", "restore", file, "--data-dir", PathOf("data"));
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains(reason, refused.Error, StringComparison.Ordinal);

@@ -56,7 +56,8 @@ public sealed class CrashTests : SnapshotTest
         await using var server = await Server.Start(Product.Granary, Cancellation);
         await FillQuickly(server);
         var before = await All(server);
-        using (var snapshot = new Maintenance.MaintenanceClient(server.Channel).Snapshot(new SnapshotRequest(), cancellationToken: Cancellation))
+        using (var snapshot = new Maintenance.MaintenanceClient(server.Channel)
+            .Snapshot(new SnapshotRequest(), cancellationToken: Cancellation))
         {
             Assert.True(await snapshot.ResponseStream.MoveNext(Cancellation));
             await server.Kill(Cancellation);
@@ -78,7 +79,10 @@ public sealed class CrashTests : SnapshotTest
         var file = await Save(source, "source.db");
         using var restore = Tool.StartGranary("snapshot", "restore", file, "--data-dir", PathOf("data"));
         await Eventually.Holds(
-            "the restore has begun", () => Task.FromResult(restore.HasExited || File.Exists(PathOf("data.unfinished/lock"))), Deadline, Cancellation);
+            "the restore has begun",
+            () => Task.FromResult(restore.HasExited || File.Exists(PathOf("data.unfinished/lock"))),
+            Deadline,
+            Cancellation);
         if (!restore.HasExited)
         {
             Signals.Send(restore, Signals.Interrupt);
@@ -96,7 +100,11 @@ public sealed class CrashTests : SnapshotTest
         var unfinished = target.DataDirectory + ".unfinished";
         using (var process = Tool.StartGranary(arguments))
         {
-            await Eventually.Holds($"{whenThere} is there", () => Task.FromResult(process.HasExited || IsThere(unfinished, whenThere)), Deadline, Cancellation);
+            await Eventually.Holds(
+                $"{whenThere} is there",
+                () => Task.FromResult(process.HasExited || IsThere(unfinished, whenThere)),
+                Deadline,
+                Cancellation);
             process.Kill();
             await process.WaitForExitAsync(Cancellation);
         }
@@ -104,7 +112,9 @@ public sealed class CrashTests : SnapshotTest
         // The command may have finished just before the kill.
         if (!Directory.Exists(target.DataDirectory))
         {
-            var refused = await Tool.Granary(Cancellation, "serve", "--data-dir", unfinished, "--listen-client-urls", target.Address, "--advertise-client-urls", target.Address);
+            var refused = await Tool.Granary(
+                Cancellation, "serve", "--data-dir", unfinished, "--listen-client-urls", target.Address, "--advertise-client-urls",
+                target.Address);
             Assert.Equal(1, refused.ExitCode);
             Assert.Contains("restore or import that is running or was interrupted", refused.Error, StringComparison.Ordinal);
             Assert.Equal(1, (await Tool.Granary(Cancellation, "check", unfinished)).ExitCode);
@@ -130,7 +140,10 @@ public sealed class CrashTests : SnapshotTest
     {
         var kv = new KV.KVClient(server.Channel);
         var value = ByteString.CopyFrom(new byte[100]);
-        await Parallel.ForEachAsync(Enumerable.Range(0, Keys / 100), new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = Cancellation }, async (part, token) =>
+        await Parallel.ForEachAsync(
+            Enumerable.Range(0, Keys / 100),
+            new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = Cancellation },
+            async (part, token) =>
         {
             var txn = new TxnRequest();
             for (var i = 0; i < 100; i++)

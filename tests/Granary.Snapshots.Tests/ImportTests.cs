@@ -101,7 +101,8 @@ public sealed class ImportTests : SnapshotTest
                 await Put(source, $"key/{i * 61 % Keys:D7}", $"again {i}");
                 if (i % 3 == 0)
                 {
-                    await new KV.KVClient(source.Channel).DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes($"key/{i * 67 % Keys:D7}") }, cancellationToken: Cancellation);
+                    await new KV.KVClient(source.Channel).DeleteRangeAsync(
+                        new DeleteRangeRequest { Key = Bytes($"key/{i * 67 % Keys:D7}") }, cancellationToken: Cancellation);
                 }
             }
 
@@ -140,7 +141,10 @@ public sealed class ImportTests : SnapshotTest
         await using var source = await Server.Start(Product.Etcd, Cancellation);
         await Workload.Fill(source, Keys, seed: 7, Cancellation);
         using var done = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-        var writing = Parallel.ForEachAsync(Enumerable.Range(0, 4), new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = Cancellation }, async (writer, token) =>
+        var writing = Parallel.ForEachAsync(
+            Enumerable.Range(0, 4),
+            new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = Cancellation },
+            async (writer, token) =>
         {
             var leases = new Protos.Lease.LeaseClient(source.Channel);
             for (var i = 0; !done.IsCancellationRequested; i++)
@@ -160,7 +164,8 @@ public sealed class ImportTests : SnapshotTest
         var there = await All(target);
         var asOfThen = await All(source, there.Header.Revision);
         MustEqual(asOfThen.Kvs, there.Kvs, "pairs");
-        var granted = (await new Protos.Lease.LeaseClient(target.Channel).LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation))
+        var granted = (await new Protos.Lease.LeaseClient(target.Channel).LeaseLeasesAsync(
+            new LeaseLeasesRequest(), cancellationToken: Cancellation))
             .Leases.Select(lease => lease.ID).ToHashSet();
         Assert.All(there.Kvs.Where(pair => pair.Lease != 0), pair => Assert.Contains(pair.Lease, granted));
         await target.Stop(Cancellation);
@@ -172,7 +177,8 @@ public sealed class ImportTests : SnapshotTest
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);
         await Put(source, "k", "v");
-        await new Auth.AuthClient(source.Channel).UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" }, cancellationToken: Cancellation);
+        await new Auth.AuthClient(source.Channel)
+            .UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" }, cancellationToken: Cancellation);
         await using var target = Server.NotStarted(Product.Granary);
         var run = await Tool.Granary(Cancellation, "import", "--from", source.Endpoint, "--data-dir", target.DataDirectory);
         MustSucceed(run);
@@ -191,7 +197,8 @@ public sealed class ImportTests : SnapshotTest
         // Disabling authentication invalidates all tokens.
         await using var proxy = TcpProxy.Cutting(
             source, 500_000, cuts: 1, whenCut: () => Etcdctl("--user root:secret auth disable", "auth enable"));
-        var run = await Tool.Granary(Cancellation, "import", "--from", proxy.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
+        var run = await Tool.Granary(
+            Cancellation, "import", "--from", proxy.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
         MustSucceed(run);
         Assert.Equal(0, proxy.CutsLeft);
 
@@ -211,7 +218,8 @@ public sealed class ImportTests : SnapshotTest
     public async Task A_user_is_an_error_if_the_source_has_authentication_disabled()
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);
-        var run = await Tool.Granary(Cancellation, "import", "--from", source.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
+        var run = await Tool.Granary(
+            Cancellation, "import", "--from", source.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
         Assert.Equal(1, run.ExitCode);
         Assert.Contains("authentication is not enabled", run.Error, StringComparison.Ordinal);
         Assert.Empty(Directory.EnumerateFileSystemEntries(PathOf("")));
@@ -244,7 +252,8 @@ public sealed class ImportTests : SnapshotTest
     }
 
     private static async Task Compact(Server server, long revision) =>
-        await new KV.KVClient(server.Channel).CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Cancellation);
+        await new KV.KVClient(server.Channel)
+            .CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Cancellation);
 
     /// <summary>
     /// Returns the compacted revision. Values range from small to large, and a tenth are replaced. They are random, so that they cannot be

@@ -16,7 +16,8 @@ public sealed partial class LiveImportTests : SnapshotTest
         await using var etcd = await Server.Start(Product.Etcd, Cancellation);
         await using var granary = await Server.Start(Product.Granary, Cancellation);
         await Workload.Fill(etcd, 3000, seed: 1, Cancellation);
-        await new Protos.Lease.LeaseClient(etcd.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 99, TTL = 3600 }, cancellationToken: Cancellation);
+        await new Protos.Lease.LeaseClient(etcd.Channel)
+            .LeaseGrantAsync(new LeaseGrantRequest { ID = 99, TTL = 3600 }, cancellationToken: Cancellation);
         await Put(etcd, "leased", "1", lease: 99);
 
         using var import = Tool.StartGranary("import", "--from", etcd.Endpoint, "--to", granary.Endpoint);
@@ -29,9 +30,11 @@ public sealed partial class LiveImportTests : SnapshotTest
         }
 
         var kv = new KV.KVClient(etcd.Channel);
-        await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("key/1"), RangeEnd = Bytes("key/2") }, cancellationToken: Cancellation);
+        await kv.DeleteRangeAsync(
+            new DeleteRangeRequest { Key = Bytes("key/1"), RangeEnd = Bytes("key/2") }, cancellationToken: Cancellation);
         await MustBecomeAlike(etcd, granary);
-        await new Protos.Lease.LeaseClient(etcd.Channel).LeaseRevokeAsync(new LeaseRevokeRequest { ID = 99 }, cancellationToken: Cancellation);
+        await new Protos.Lease.LeaseClient(etcd.Channel)
+            .LeaseRevokeAsync(new LeaseRevokeRequest { ID = 99 }, cancellationToken: Cancellation);
         await MustBecomeAlike(etcd, granary);
         Assert.DoesNotContain((await All(granary)).Kvs, pair => pair.Key.ToStringUtf8() == "leased");
 
@@ -91,7 +94,10 @@ public sealed partial class LiveImportTests : SnapshotTest
         MustSucceed(await Tool.End(import, Cancellation));
 
         Task Has(string key) => Eventually.Holds(
-            "it is in the target", async () => (await All(granary)).Kvs.Any(pair => pair.Key.ToStringUtf8() == key), Deadline, Cancellation);
+            "it is in the target",
+            async () => (await All(granary)).Kvs.Any(pair => pair.Key.ToStringUtf8() == key),
+            Deadline,
+            Cancellation);
     }
 
     [Fact]
@@ -139,14 +145,16 @@ public sealed partial class LiveImportTests : SnapshotTest
     {
         await using var etcd = await Server.Start(Product.Etcd, Cancellation);
         await using var granary = await Server.Start(Product.Granary, Cancellation);
-        await new Protos.Lease.LeaseClient(etcd.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 3600 }, cancellationToken: Cancellation);
+        await new Protos.Lease.LeaseClient(etcd.Channel)
+            .LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 3600 }, cancellationToken: Cancellation);
         await Put(etcd, "a", "1", lease: 7);
         await Put(etcd, "b", "1", lease: 7);
         using var import = Tool.StartGranary("import", "--from", etcd.Endpoint, "--to", granary.Endpoint);
         for (var i = 0; i < 3; i++)
         {
             await MustBecomeAlike(etcd, granary);
-            await new Protos.Lease.LeaseClient(granary.Channel).LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Cancellation);
+            await new Protos.Lease.LeaseClient(granary.Channel)
+                .LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Cancellation);
             await Put(etcd, "b", $"again {i}", lease: 7);
         }
 
@@ -158,7 +166,8 @@ public sealed partial class LiveImportTests : SnapshotTest
     private static async Task MustBecomeAlike(Server source, Server target)
     {
         var expected = Content(await All(source));
-        await Eventually.Holds("the target has what the source has", async () => Content(await All(target)) == expected, Deadline, Cancellation);
+        await Eventually.Holds(
+            "the target has what the source has", async () => Content(await All(target)) == expected, Deadline, Cancellation);
     }
 
     // Keys, values and leases; revisions are the target's own.
@@ -166,7 +175,8 @@ public sealed partial class LiveImportTests : SnapshotTest
         string.Join('\n', all.Kvs.Select(pair => $"{pair.Key.ToBase64()} {pair.Value.ToBase64()} {pair.Lease}"));
 
     private static async Task<IReadOnlyList<ByteString>> Attached(Server server, long lease) =>
-        (await new Protos.Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Cancellation)).Keys;
+        (await new Protos.Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(
+            new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Cancellation)).Keys;
 
     private static long Written(Tool run) =>
         long.Parse(WrittenCount().Match(run.Error).Groups[1].Value, System.Globalization.CultureInfo.InvariantCulture);

@@ -23,7 +23,8 @@ public sealed class RestoreFlagTests : SnapshotTest
                 await Put(server, $"key-{i % 7}", $"value-{i}");
             }
 
-            await new KV.KVClient(server.Channel).DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("key-3") }, cancellationToken: Cancellation);
+            await new KV.KVClient(server.Channel)
+                .DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("key-3") }, cancellationToken: Cancellation);
             before = (await All(server)).Header.Revision;
             file = await Save(server, "snapshot.db");
         }
@@ -117,7 +118,11 @@ public sealed class RestoreFlagTests : SnapshotTest
     {
         using var call = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
         await call.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("key"), RangeEnd = Bytes("kez"), StartRevision = revision } }, Cancellation);
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest { Key = Bytes("key"), RangeEnd = Bytes("kez"), StartRevision = revision },
+            },
+            Cancellation);
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         deadline.CancelAfter(TimeSpan.FromSeconds(60));
         Assert.True(await call.ResponseStream.MoveNext(deadline.Token));

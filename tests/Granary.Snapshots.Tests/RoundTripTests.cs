@@ -75,7 +75,8 @@ public sealed class RoundTripTests : SnapshotTest
         await Put(granary, "a", "1");
         var kv = new KV.KVClient(granary.Channel);
         var deleted = await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("a") }, cancellationToken: Cancellation);
-        await kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision, Physical = true }, cancellationToken: Cancellation);
+        await kv.CompactAsync(
+            new CompactionRequest { Revision = deleted.Header.Revision, Physical = true }, cancellationToken: Cancellation);
         var file = await Save(granary, "gone.db");
         await using var etcd = await EtcdOf(file);
         await using var again = await GranaryOf(file);
@@ -92,7 +93,8 @@ public sealed class RoundTripTests : SnapshotTest
         foreach (var member in (ulong[])[5, 1000])
         {
             await new Maintenance.MaintenanceClient(etcd.Channel).AlarmAsync(
-                new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = member }, cancellationToken: Cancellation);
+                new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = member },
+                cancellationToken: Cancellation);
         }
 
         var there = await Save(etcd, "there.db");

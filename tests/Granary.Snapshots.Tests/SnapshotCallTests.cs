@@ -50,7 +50,10 @@ public sealed class SnapshotCallTests : SnapshotTest
         var kv = new KV.KVClient(server.Channel);
 
         // Both keys of a pair always have the same value, the number of the txn that wrote them.
-        var writing = Parallel.ForEachAsync(Enumerable.Range(0, 4), new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = Cancellation }, async (writer, token) =>
+        var writing = Parallel.ForEachAsync(
+            Enumerable.Range(0, 4),
+            new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = Cancellation },
+            async (writer, token) =>
         {
             for (var i = 0; !done.IsCancellationRequested; i++)
             {
@@ -64,7 +67,8 @@ public sealed class SnapshotCallTests : SnapshotTest
         for (var i = 0; i < 3; i++)
         {
             var before = (await All(server)).Header.Revision;
-            await Eventually.Holds("some more was written", async () => (await All(server)).Header.Revision > before + 300, Deadline, Cancellation);
+            await Eventually.Holds(
+                "some more was written", async () => (await All(server)).Header.Revision > before + 300, Deadline, Cancellation);
             files.Add(await Save(server, $"{i}.db"));
         }
 
@@ -92,7 +96,10 @@ public sealed class SnapshotCallTests : SnapshotTest
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
         await Workload.Fill(server, 20_000, seed: 1, Cancellation);
-        await Parallel.ForEachAsync(Enumerable.Range(0, 20), new ParallelOptions { MaxDegreeOfParallelism = 5, CancellationToken = Cancellation }, async (i, token) =>
+        await Parallel.ForEachAsync(
+            Enumerable.Range(0, 20),
+            new ParallelOptions { MaxDegreeOfParallelism = 5, CancellationToken = Cancellation },
+            async (i, token) =>
         {
             using var leaving = CancellationTokenSource.CreateLinkedTokenSource(token);
             using var call = new Maintenance.MaintenanceClient(server.Channel).Snapshot(new SnapshotRequest(), cancellationToken: leaving.Token);
@@ -110,7 +117,11 @@ public sealed class SnapshotCallTests : SnapshotTest
             });
             Assert.Equal(StatusCode.Cancelled, left.StatusCode);
         });
-        await Eventually.Holds("no temporary file is open", () => Task.FromResult(!OpenFiles(server).Any(file => file.Contains("spool-", StringComparison.Ordinal))), Deadline, Cancellation);
+        await Eventually.Holds(
+            "no temporary file is open",
+            () => Task.FromResult(!OpenFiles(server).Any(file => file.Contains("spool-", StringComparison.Ordinal))),
+            Deadline,
+            Cancellation);
         Assert.DoesNotContain(Directory.EnumerateFiles(server.DataDirectory), file => file.Contains("spool-", StringComparison.Ordinal));
         Assert.DoesNotContain("Exception", server.Log, StringComparison.Ordinal);
         await Save(server, "after.db");

@@ -21,7 +21,8 @@ public abstract class SnapshotTest : IDisposable
     protected string PathOf(string name) => Path.Combine(_directory, name);
 
     protected static async Task<PutResponse> Put(Server server, string key, string value, long lease = 0) =>
-        await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease }, cancellationToken: Cancellation);
+        await new KV.KVClient(server.Channel)
+            .PutAsync(new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease }, cancellationToken: Cancellation);
 
     /// <summary>Saves a snapshot with etcdctl; returns the file.</summary>
     protected async Task<string> Save(Server server, string name)
@@ -102,7 +103,8 @@ public abstract class SnapshotTest : IDisposable
     {
         using var call = new Protos.Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
         await call.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Everything, RangeEnd = Everything, StartRevision = first } }, Cancellation);
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Everything, RangeEnd = Everything, StartRevision = first } },
+            Cancellation);
         var events = new List<Event>();
         while (events.Count == 0 || events[^1].Kv.ModRevision < last)
         {
@@ -118,9 +120,11 @@ public abstract class SnapshotTest : IDisposable
     {
         var leases = new Protos.Lease.LeaseClient(server.Channel);
         var described = new List<string>();
-        foreach (var lease in (await leases.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases.OrderBy(lease => lease.ID))
+        foreach (var lease in (await leases.LeaseLeasesAsync(
+            new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases.OrderBy(lease => lease.ID))
         {
-            var one = await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID, Keys = true }, cancellationToken: Cancellation);
+            var one = await leases.LeaseTimeToLiveAsync(
+                new LeaseTimeToLiveRequest { ID = lease.ID, Keys = true }, cancellationToken: Cancellation);
             described.Add($"{one.ID} granted {one.GrantedTTL}: {string.Join(',', one.Keys.Select(key => key.ToStringUtf8()).Order(StringComparer.Ordinal))}");
         }
 

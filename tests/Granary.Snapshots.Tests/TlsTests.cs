@@ -26,12 +26,16 @@ public sealed class TlsTests : SnapshotTest
             Assert.False(Directory.Exists(granary.DataDirectory) || Directory.Exists(granary.DataDirectory + ".unfinished"));
         }
 
-        MustSucceed(await Tool.Granary(Cancellation, "import", "--from", address, "--data-dir", granary.DataDirectory, "--cacert", trusted.CertificateFile));
+        MustSucceed(
+            await Tool.Granary(
+                Cancellation, "import", "--from", address, "--data-dir", granary.DataDirectory, "--cacert", trusted.CertificateFile));
         await granary.StartAgain(Cancellation);
         await MustBeAlike(plain, granary, 0);
 
         await using var running = await Server.Start(Product.Granary, Cancellation);
-        MustSucceed(await Tool.Granary(Cancellation, "import", "--from", address, "--to", running.Endpoint, "--once", "--cacert", trusted.CertificateFile));
+        MustSucceed(
+            await Tool.Granary(
+                Cancellation, "import", "--from", address, "--to", running.Endpoint, "--once", "--cacert", trusted.CertificateFile));
         Assert.Equal((await All(plain)).Kvs.Select(pair => (pair.Key, pair.Value)), (await All(running)).Kvs.Select(pair => (pair.Key, pair.Value)));
         MustSucceed(await Tool.Granary(Cancellation, "status", "--endpoint", address, "--cacert", trusted.CertificateFile));
     }
@@ -109,7 +113,9 @@ public sealed class TlsTests : SnapshotTest
         var (certificate, key) = authority.Issue("server");
         await using var target = Server.NotStarted(
             Product.Granary, "--listen-client-urls", address, "--advertise-client-urls", address, "--cert-file", certificate, "--key-file", key);
-        MustSucceed(await Tool.Granary(Cancellation, "import", "--from", open.Endpoint, "--user", "root:secret", "--data-dir", target.DataDirectory));
+        MustSucceed(
+            await Tool.Granary(
+                Cancellation, "import", "--from", open.Endpoint, "--user", "root:secret", "--data-dir", target.DataDirectory));
         await target.StartAgain(Cancellation);
 
         string[] import = ["import", "--from", source.Endpoint, "--to", address, "--once"];
@@ -120,7 +126,9 @@ public sealed class TlsTests : SnapshotTest
 
         await using var copy = Server.NotStarted(Product.Granary);
         MustSucceed(await Tool.Granary(
-            Cancellation, ["import", "--from", address, "--data-dir", copy.DataDirectory, "--auth-disabled", .. credentials.Select((text, i) => i % 2 == 0 ? $"--{text}" : text)]));
+            Cancellation,
+            ["import", "--from", address, "--data-dir", copy.DataDirectory, "--auth-disabled", .. credentials.Select(
+                (text, i) => i % 2 == 0 ? $"--{text}" : text)]));
         await copy.StartAgain(Cancellation);
         Assert.Equal((await All(source)).Kvs.Select(pair => (pair.Key, pair.Value)), (await All(copy)).Kvs.Select(pair => (pair.Key, pair.Value)));
 

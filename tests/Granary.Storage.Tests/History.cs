@@ -84,7 +84,8 @@ internal sealed class History
 
         var firstReadable = Model.CompactedRevision + 1;
         Assert.Equal(
-            Model.History.Where(change => change.Revision >= firstReadable).Select(change => (change.Revision, change.Key, change.KeyValue is null)),
+            Model.History.Where(change => change.Revision >= firstReadable)
+                .Select(change => (change.Revision, change.Key, change.KeyValue is null)),
             view.Events(firstReadable, long.MaxValue).Select(change => (change.Revision, change.ChangedKey, change.IsDelete)));
         Assert.Equal(Model.Leases, view.Leases().Select(lease => lease.Id));
         foreach (var lease in new long[] { 7, 8 })

@@ -64,7 +64,8 @@ public sealed class PastScanTests
     public void A_large_page_is_recognized_from_its_first_values(int limit, bool isLarge)
     {
         using var replica = new Replica(new MemoryStore());
-        new AppliedLog(replica).Write(new TxnRequest { Success = { Enumerable.Range(0, 100).Select(key => Change(key, 4000)) } }, Cancellation);
+        new AppliedLog(replica)
+            .Write(new TxnRequest { Success = { Enumerable.Range(0, 100).Select(key => Change(key, 4000)) } }, Cancellation);
         using var view = replica.View();
         using var evaluation = new RangeEvaluation(new RangeRequest(All(revision: 0)) { Limit = limit }, view);
         Assert.Equal((!isLarge, isLarge), (evaluation.Step(maxEntries: 256), evaluation.LargePageBytes > 0));

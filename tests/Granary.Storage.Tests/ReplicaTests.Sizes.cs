@@ -85,7 +85,8 @@ public abstract partial class ReplicaTests
     private static long SizeOf(ModelStore model)
     {
         var compacted = Math.Max(model.CompactedRevision, 1);
-        var later = model.History.Where(change => change.Revision > compacted && change.KeyValue is not null).Select(change => change.KeyValue!);
+        var later = model.History.Where(change => change.Revision > compacted && change.KeyValue is not null)
+            .Select(change => change.KeyValue!);
         var versions = model.PairsAt(compacted).Concat(later).ToList();
         var entries = versions.Count + model.Leases.Count;
         return versions.Sum(static version => version.Key.Length + version.Value.Length) + (entries * RetainedData.EntryBytes);

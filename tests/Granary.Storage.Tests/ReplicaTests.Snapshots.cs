@@ -194,7 +194,9 @@ public abstract partial class ReplicaTests
         using var store = restoredPlace.Open();
         using (var snapshot = SnapshotFile.Open(file))
         {
-            Assert.Throws<OperationCanceledException>(() => SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, _ => throw new OperationCanceledException(), Cancellation));
+            Assert.Throws<OperationCanceledException>(
+                () =>
+                    SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, _ => throw new OperationCanceledException(), Cancellation));
         }
 
         File.Delete(file);
@@ -261,7 +263,8 @@ public abstract partial class ReplicaTests
         using (var snapshot = SnapshotFile.Open(file))
         using (var store = new Stores.Memory.MemoryStore())
         {
-            Assert.Throws<SnapshotRefusedException>(() => SnapshotLoad.Run(snapshot, store, bump: long.MaxValue - 2, authOff: false, null, Cancellation));
+            Assert.Throws<SnapshotRefusedException>(
+                () => SnapshotLoad.Run(snapshot, store, bump: long.MaxValue - 2, authOff: false, null, Cancellation));
         }
 
         File.Delete(file);
@@ -292,7 +295,9 @@ public abstract partial class ReplicaTests
         SnapshotExport Gather(int room)
         {
             using var view = replica.View();
-            return SnapshotExport.Gather(view, Member, new TemporarySpace(directory, () => Interlocked.Increment(ref asked) <= room), Little, Cancellation).GetAwaiter().GetResult();
+            return SnapshotExport.Gather(
+                view, Member, new TemporarySpace(directory, () => Interlocked.Increment(ref asked) <= room), Little,
+                Cancellation).GetAwaiter().GetResult();
         }
     }
 
@@ -337,7 +342,8 @@ public abstract partial class ReplicaTests
     {
         var path = Path.Combine(Path.GetTempPath(), $"granary-export-{Guid.NewGuid():N}.db");
         using var view = replica.View();
-        using var export = SnapshotExport.Gather(view, Member, new TemporarySpace(Path.GetTempPath()), memory, Cancellation).GetAwaiter().GetResult();
+        using var export = SnapshotExport.Gather(view, Member, new TemporarySpace(Path.GetTempPath()), memory, Cancellation).GetAwaiter()
+            .GetResult();
         using var file = File.Create(path);
         using var hash = System.Security.Cryptography.IncrementalHash.CreateHash(System.Security.Cryptography.HashAlgorithmName.SHA256);
         var buffer = Array.Empty<byte>();
@@ -365,7 +371,9 @@ public abstract partial class ReplicaTests
             for (var revision = -1; revision <= lastRevision + 1; revision++)
             {
                 range.Revision = revision;
-                Assert.Equal(Outcome.Of(() => RangeEvaluation.Run(range, expected, Cancellation)), Outcome.Of(() => RangeEvaluation.Run(range, actual, Cancellation)));
+                Assert.Equal(
+                    Outcome.Of(() => RangeEvaluation.Run(range, expected, Cancellation)),
+                    Outcome.Of(() => RangeEvaluation.Run(range, actual, Cancellation)));
             }
         }
 

@@ -16,7 +16,9 @@ public sealed class StorePlace(bool onDisk) : IDisposable
     public string StoreDirectory => _directory;
 
     public IStore Open() => onDisk
-        ? new WriteBufferStore(new RocksStore(new RocksStoreOptions { Directory = _directory, MemtableBytes = 1 << 20, ValueCacheBytes = 256 << 10 }), TableBytes)
+        ? new WriteBufferStore(
+            new RocksStore(new RocksStoreOptions { Directory = _directory, MemtableBytes = 1 << 20, ValueCacheBytes = 256 << 10 }),
+            TableBytes)
         : new MemoryStore();
 
     public void Dispose()

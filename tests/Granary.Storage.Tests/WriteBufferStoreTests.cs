@@ -57,7 +57,8 @@ public sealed class WriteBufferStoreTests
             }
         })).ToArray();
         var writing = Task.WhenAll(writers);
-        await Task.WhenAll(writing, Task.Run(() => Read(0), Cancellation), Task.Run(() => Read(1), Cancellation)).WaitAsync(Deadline * 3, Cancellation);
+        await Task.WhenAll(writing, Task.Run(() => Read(0), Cancellation), Task.Run(() => Read(1), Cancellation))
+            .WaitAsync(Deadline * 3, Cancellation);
 
         void Read(int writer)
         {
@@ -141,7 +142,8 @@ public sealed class WriteBufferStoreTests
     {
         using var place = new StorePlace(onDisk: true);
         Open(place, SmallTableBytes).Dispose();
-        using var store = new WriteBufferStore(new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ReadOnly = true }), SmallTableBytes);
+        using var store = new WriteBufferStore(
+            new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ReadOnly = true }), SmallTableBytes);
         var taken = 0;
         Assert.Throws<RocksException>(() =>
         {

@@ -95,7 +95,8 @@ public sealed class WritesInFlightTests : IDisposable
     {
         using var view = _replica.View();
         var batch = new BatchEvaluation(view);
-        var responses = writes.ConvertAll(one => (TxnResponse)batch.Write(one.Request, Caller.Server with { Origin = one.Origin }, Cancellation));
+        var responses = writes.ConvertAll(
+            one => (TxnResponse)batch.Write(one.Request, Caller.Server with { Origin = one.Origin }, Cancellation));
         Apply(new OriginsRecord(batch.Origins ?? [], new CommitsRecord(batch.FirstRevision, batch.Commits, batch.LeaseChanges)));
         return responses;
     }

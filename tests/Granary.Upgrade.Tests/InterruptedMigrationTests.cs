@@ -130,7 +130,10 @@ public sealed class InterruptedMigrationTests(ObservedMigration observed) : ICla
                 disk.Fill(leaving: 0);
             }
         });
-        Assert.Contains("the disk filled up", Assert.Throws<MigrationException>(() => filling.Run(data, Cancellation)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "the disk filled up",
+            Assert.Throws<MigrationException>(() => filling.Run(data, Cancellation)).Message,
+            StringComparison.Ordinal);
         Assert.Equal("store", data.Layout);
         Assert.Equal(before, DataCopy.Fingerprint(data.Migration.Store));
 

@@ -146,7 +146,8 @@ public sealed class RefusalTests
     public async Task Other_files_in_the_migration_directory_are_not_deleted()
     {
         await using var data = DataCopy.Of(Current);
-        await File.WriteAllTextAsync(Path.Combine(Directory.CreateDirectory(data.Migration.Work).FullName, "backup.db"), "an operator's file", Cancellation);
+        await File.WriteAllTextAsync(
+            Path.Combine(Directory.CreateDirectory(data.Migration.Work).FullName, "backup.db"), "an operator's file", Cancellation);
         await AssertHostRefuses(data, "reserved for migrations", "backup.db");
     }
 

@@ -30,16 +30,20 @@ public sealed class ReleasedDataTests
         Assert.True(name != Fixture.Blobs || Directory.GetFiles(data.Migration.Store, "*.blob").Length >= 2);
         if (database is not null)
         {
-            await database.Execute(await File.ReadAllTextAsync(Path.Combine(data.Server.Home, Fixture.DumpFile), Cancellation), Cancellation);
+            await database.Execute(
+                await File.ReadAllTextAsync(Path.Combine(data.Server.Home, Fixture.DumpFile), Cancellation), Cancellation);
             Assert.Equal(1L, await database.Execute("SELECT count(*) FROM granary.snapshot", Cancellation));
         }
 
         // A migration runs in the program under test, which may be the native build. Opening the current format needs no process of its own.
         List<string> written;
-        await using (var server = await (fixture.Format < StoreFormat.Current ? data.StartProcess(Cancellation) : data.StartHost(Cancellation)))
+        await using (var server = await (fixture.Format < StoreFormat.Current ? data.StartProcess(
+            Cancellation) : data.StartHost(Cancellation)))
         {
             var isAuthenticated = name == Fixture.Authenticated;
-            Assert.Equal(fixture.ExpectedContent(), await ReadAll(isAuthenticated ? await Accounts.LogIn(server.Calls, Accounts.Root, Cancellation) : server.Calls));
+            Assert.Equal(
+                fixture.ExpectedContent(),
+                await ReadAll(isAuthenticated ? await Accounts.LogIn(server.Calls, Accounts.Root, Cancellation) : server.Calls));
             written = await ReadAll(await Write(server.Calls, isAuthenticated));
         }
 
@@ -146,24 +150,32 @@ public sealed class ReleasedDataTests
         }
 
         var reader = new KV.KVClient(await Accounts.LogIn(server, Accounts.Reader, Cancellation));
-        Assert.Single((await reader.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("app/a") }, cancellationToken: Cancellation)).Kvs);
+        Assert.Single(
+            (await reader.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("app/a") }, cancellationToken: Cancellation)).Kvs);
         var hot = new RangeRequest { Key = ByteString.CopyFromUtf8("hot") };
-        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<RpcException>(async () => await reader.RangeAsync(hot, cancellationToken: Cancellation))).StatusCode);
+        Assert.Equal(
+            StatusCode.PermissionDenied,
+            (await Assert.ThrowsAsync<RpcException>(async () => await reader.RangeAsync(hot, cancellationToken: Cancellation))).StatusCode);
 
         var root = await Accounts.LogIn(server, Accounts.Root, Cancellation);
         var maintenance = new Maintenance.MaintenanceClient(root);
         var alarm = Assert.Single((await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Cancellation)).Alarms);
         await maintenance.AlarmAsync(
-            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = alarm.Alarm, MemberID = alarm.MemberID }, cancellationToken: Cancellation);
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = alarm.Alarm, MemberID = alarm.MemberID },
+            cancellationToken: Cancellation);
 
         var kv = new KV.KVClient(root);
         var before = await kv.RangeAsync(hot, cancellationToken: Cancellation);
-        var put = await kv.PutAsync(new PutRequest { Key = hot.Key, Value = ByteString.CopyFromUtf8("upgraded"), PrevKv = true }, cancellationToken: Cancellation);
+        var put = await kv.PutAsync(
+            new PutRequest { Key = hot.Key, Value = ByteString.CopyFromUtf8("upgraded"), PrevKv = true }, cancellationToken: Cancellation);
         Assert.Equal((before.Header.Revision + 1, before.Kvs[0]), (put.Header.Revision, put.PrevKv));
 
         await new Lease.LeaseClient(root).LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, cancellationToken: Cancellation);
-        Assert.Empty((await kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("restored/leased") }, cancellationToken: Cancellation)).Kvs);
-        await kv.CompactAsync(new CompactionRequest { Revision = before.Header.Revision, Physical = true }, cancellationToken: Cancellation);
+        Assert.Empty(
+            (await kv.RangeAsync(
+                new RangeRequest { Key = ByteString.CopyFromUtf8("restored/leased") }, cancellationToken: Cancellation)).Kvs);
+        await kv.CompactAsync(
+            new CompactionRequest { Revision = before.Header.Revision, Physical = true }, cancellationToken: Cancellation);
         return root;
     }
 }

@@ -18,7 +18,8 @@ namespace Granary.Grains.KeyRanges;
 /// <summary>Serves what no single range owns: writes across ranges, splits and merges, compaction, alarms, limits, users and roles.</summary>
 [Reentrant, LeaderPlacement, GrainDirectory(KeyedGrainDirectory.OfTerms)]
 internal sealed class KeyspaceGrain(
-    Replica replica, ICommitLog log, LatchTable latches, ForwardedWrites forwarded, CompactionWorker compaction, KeyRangeOptions options, KeyRangeMetrics metrics)
+    Replica replica, ICommitLog log, LatchTable latches, ForwardedWrites forwarded, CompactionWorker compaction, KeyRangeOptions options,
+    KeyRangeMetrics metrics)
     : Grain, IKeyspaceGrain
 {
     private CrossRangeWrites Writes => field ??= new CrossRangeWrites(this.GetGrainId(), replica, log, NewLatch, options, metrics);

@@ -14,7 +14,8 @@ namespace Granary.Grains.KeyRanges;
 /// completed from there. A grain call per write would cost as much as evaluating it. An idle grain is woken.
 /// </summary>
 internal sealed class LocalRangeWriter(
-    IKeyRangeGrain grain, IKeyspaceGrain keyspace, WriteQueue queue, Replica replica, ICommitLog log, ForwardedWrites forwarded, KeyRangeMetrics metrics) : IRangeWriter
+    IKeyRangeGrain grain, IKeyspaceGrain keyspace, WriteQueue queue, Replica replica, ICommitLog log, ForwardedWrites forwarded,
+    KeyRangeMetrics metrics) : IRangeWriter
 {
     private readonly GrainId _grainId = grain.GetGrainId();
     private volatile Action? _wakeActivation;

@@ -8,7 +8,8 @@ using Orleans;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>The writers of this silo's ranges, by grain key. Writers of earlier terms are kept: they are small, and a late call may still reach one.</summary>
-public sealed class RangeWriters(IGrainFactory grains, Replica replica, ICommitLog log, ForwardedWrites forwarded, KeyRangeOptions options, KeyRangeMetrics metrics)
+public sealed class RangeWriters(
+    IGrainFactory grains, Replica replica, ICommitLog log, ForwardedWrites forwarded, KeyRangeOptions options, KeyRangeMetrics metrics)
 {
     private readonly ConcurrentDictionary<string, LocalRangeWriter> _writers = new();
 

@@ -37,7 +37,9 @@ internal sealed partial class FullDiskTransfer(
     {
         var candidates = await Task.WhenAll(silos.GetApproximateSiloStatuses(onlyActive: true).Keys
             .Where(address => !address.Equals(silos.SiloAddress))
-            .Select(address => replicas.Invoke(address.ToParsableString(), static (replica, token) => replica.Successor(token), ResponseTimeout, stoppingToken)));
+            .Select(
+                address => replicas.Invoke(
+                    address.ToParsableString(), static (replica, token) => replica.Successor(token), ResponseTimeout, stoppingToken)));
         if (candidates.FirstOrDefault(static member => member != 0) is not 0 and var successor)
         {
             Log.Transfers(logger, successor);

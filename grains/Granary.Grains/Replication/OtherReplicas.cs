@@ -11,7 +11,8 @@ public sealed class OtherReplicas(IGrainFactory grains)
     /// <param name="timeout">The timeout for the response.</param>
     /// <param name="cancellationToken">A token that cancels the call.</param>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
-    public async Task<T?> Invoke<T>(string silo, Func<IReplicaGrain, CancellationToken, ValueTask<T>> ask, TimeSpan timeout, CancellationToken cancellationToken)
+    public async Task<T?> Invoke<T>(
+        string silo, Func<IReplicaGrain, CancellationToken, ValueTask<T>> ask, TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(timeout);

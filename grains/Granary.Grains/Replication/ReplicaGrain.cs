@@ -17,7 +17,8 @@ internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICom
 {
     public ValueTask<long> AppliedIndex(CancellationToken cancellationToken) => new(replica.State.AppliedIndex);
 
-    public ValueTask<ulong> Successor(CancellationToken cancellationToken) => new(leadership.IsLearner || log.NoSpaceReason is not null ? 0 : leadership.MemberId);
+    public ValueTask<ulong> Successor(CancellationToken cancellationToken) =>
+        new(leadership.IsLearner || log.NoSpaceReason is not null ? 0 : leadership.MemberId);
 
     public ValueTask<MemberLoad> Load(ByteString? watchedPrefix, CancellationToken cancellationToken) => loads.OfThisMember(watchedPrefix);
 

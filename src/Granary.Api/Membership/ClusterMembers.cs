@@ -65,7 +65,8 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
             ?? throw new EtcdException(EtcdError.BadLeaderTransferee);
 
         // The leader resigns only for a member that is running and has disk space.
-        var ready = await replicas.Invoke(target.Silo, static (replica, token) => replica.Successor(token), ReplicaTimeout, cancellationToken);
+        var ready = await replicas.Invoke(
+            target.Silo, static (replica, token) => replica.Successor(token), ReplicaTimeout, cancellationToken);
         EtcdException.ThrowIf(ready == id ? null : EtcdError.Timeout);
         await roles.TransferLeadership(id, cancellationToken);
     }
@@ -91,5 +92,6 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
 
     private async Task<long?> AppliedIndex(RegisteredMember member, CancellationToken cancellationToken) => member.Silo.Length == 0
         ? null
-        : await replicas.Invoke<long?>(member.Silo, static async (replica, token) => await replica.AppliedIndex(token), ReplicaTimeout, cancellationToken);
+        : await replicas.Invoke<long?>(
+            member.Silo, static async (replica, token) => await replica.AppliedIndex(token), ReplicaTimeout, cancellationToken);
 }

@@ -4,6 +4,7 @@ using Granary.Api.Audit;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Metrics;
+using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;

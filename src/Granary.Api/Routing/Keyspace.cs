@@ -68,7 +68,10 @@ internal sealed class Keyspace(GrainRouter router, ReadBarrier barrier, LeaderWr
         }
 
         var response = await router.Read(
-            TxnShape.FirstKey(request), reservation, reader => reader.Txn(request, caller, reservation, cancellationToken), cancellationToken);
+            TxnShape.FirstKey(request),
+            reservation,
+            reader => reader.Txn(request, caller, reservation, cancellationToken),
+            cancellationToken);
         member.Complete(response.Header);
         return response;
     }

@@ -60,7 +60,9 @@ internal sealed class LeaderResponses(
         }
 
         // This member's own writes complete or fail by themselves when it loses leadership.
-        return leader.IsLocal ? Await(leader, call.AsTask(), write: null, CancellationToken.None) : Await(leader, call.AsTask(), write, over);
+        return leader.IsLocal
+            ? Await(leader, call.AsTask(), write: null, CancellationToken.None)
+            : Await(leader, call.AsTask(), write, over);
     }
 
     /// <summary>Waits briefly before a retry. A change of the leader, or progress in following it, ends the wait early.</summary>

@@ -14,7 +14,8 @@ namespace Granary.Api.Services;
 
 /// <summary>The Auth service: hashes passwords, submits each change to the log, and issues tokens.</summary>
 internal sealed class AuthService(
-    Replica replica, ReadBarrier barrier, LeaderWrites writes, GrainRouter router, LocalMember member, Callers callers, ITokens tokens, SessionSharing sharing, Passwords passwords, RequestSize size)
+    Replica replica, ReadBarrier barrier, LeaderWrites writes, GrainRouter router, LocalMember member, Callers callers, ITokens tokens,
+    SessionSharing sharing, Passwords passwords, RequestSize size)
 {
     public Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, CallContext call) =>
         Change(request, call, header => new AuthEnableResponse { Header = header });

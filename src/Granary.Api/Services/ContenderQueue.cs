@@ -12,7 +12,8 @@ namespace Granary.Api.Services;
 /// The queue that locks and elections share. Each contender has its own key under a name, and its turn comes when no older key remains. It watches only
 /// its immediate predecessor, so that a release wakes one contender.
 /// </summary>
-internal sealed class ContenderQueue(Keyspace keyspace, KvService kv, Watches watches, GrainRouter router, LeaderRetries retries, LeaseService leaseService)
+internal sealed class ContenderQueue(
+    Keyspace keyspace, KvService kv, Watches watches, GrainRouter router, LeaderRetries retries, LeaseService leaseService)
 {
     private const long OwnLeaseSeconds = 60;
 

@@ -11,7 +11,8 @@ namespace Granary.Api.Services;
 /// <summary>
 /// One LeaseKeepAlive RPC. Requests that have already arrived go to their grains as a batch; responses keep the order of the requests.
 /// </summary>
-internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router, LeaderRetries retries, LocalMember member, LeaseMetrics metrics)
+internal sealed class KeepAliveCall(
+    Func<Caller> findCaller, GrainRouter router, LeaderRetries retries, LocalMember member, LeaseMetrics metrics)
 {
     private const int MaxBatch = 1024;
 

@@ -20,7 +20,8 @@ namespace Granary.Api.Services;
 
 /// <summary>Granary's own service: key ranges, usage and limits.</summary>
 internal sealed class KeyspaceAdminService(
-    Replica replica, Callers callers, ReadBarrier barrier, LeaderWrites writes, GrainRouter router, ClusterLoads loads, IMembers members, LocalMember member) : IDisposable
+    Replica replica, Callers callers, ReadBarrier barrier, LeaderWrites writes, GrainRouter router, ClusterLoads loads, IMembers members,
+    LocalMember member) : IDisposable
 {
     private const int MaxWaitingReports = 64;
 

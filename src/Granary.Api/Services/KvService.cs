@@ -11,7 +11,8 @@ namespace Granary.Api.Services;
 
 /// <summary>The KV service: validates requests and passes them to the keyspace with the call's token.</summary>
 internal sealed class KvService(
-    Callers callers, Keyspace keyspace, Compactions compactions, GrainRouter router, ReadBarrier barrier, LocalMember member, RequestSize size, ResponseBudget budget, ApiOptions options)
+    Callers callers, Keyspace keyspace, Compactions compactions, GrainRouter router, ReadBarrier barrier, LocalMember member,
+    RequestSize size, ResponseBudget budget, ApiOptions options)
 {
     public async Task<RangeResponse> Range(RangeRequest request, CallContext call)
     {

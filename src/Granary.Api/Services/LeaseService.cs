@@ -56,7 +56,8 @@ internal sealed class LeaseService(
     {
         var reservation = request.Keys ? call.Reserve(budget) : null;
         var caller = callers.Of(call);
-        var response = await retries.Call(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, call.CancellationToken), call.CancellationToken);
+        var response = await retries.Call(
+            leader => router.Lease(leader, request.ID).TimeToLive(request, caller, call.CancellationToken), call.CancellationToken);
         if (reservation is not null && response.TTL >= 0)
         {
             response.Keys.AddRange(await keyspace.AttachedKeys(request.ID, caller, reservation, call.CancellationToken));
@@ -94,7 +95,8 @@ internal sealed class LeaseService(
             var named = new LeaseGrantRequest { ID = request.ID != 0 ? request.ID : (long)RandomId.New(), TTL = ttl };
             try
             {
-                var (response, _) = await exactlyOnce.Write(new LeaseGrantWrite(router, named, cancellationToken), caller, cancellationToken);
+                var write = new LeaseGrantWrite(router, named, cancellationToken);
+                var (response, _) = await exactlyOnce.Write(write, caller, cancellationToken);
                 return response;
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.LeaseExists && request.ID == 0)

@@ -52,7 +52,8 @@ public sealed partial class BackupAgent(
             if (leader.Id != 0 && !leader.TermEnded.IsCancellationRequested)
             {
                 monitor.ClearErrors();
-                UntilCanceled(leader.IsLocal ? () => RunAsLeader(target, leader, term.Token) : () => RunAsFollower(target, leader, term.Token));
+                UntilCanceled(
+                    leader.IsLocal ? () => RunAsLeader(target, leader, term.Token) : () => RunAsFollower(target, leader, term.Token));
             }
         }
         while (!stopping.WaitHandle.WaitOne(RolePollInterval));

@@ -9,8 +9,12 @@ internal sealed class GranaryAdministration(ICalls calls) : IGranaryAdministrati
 {
     public IKeyspaceAdministration Keyspace { get; } = new KeyspaceAdministration(calls);
 
-    public async Task<IReadOnlyList<Member>> ListMembersAsync(CancellationToken cancellationToken) =>
-        [.. (await calls.Invoke(UnaryMethods.MemberList, new MemberListRequest { Linearizable = true }, cancellationToken).ConfigureAwait(false)).Members.Select(Member.Of)];
+    public async Task<IReadOnlyList<Member>> ListMembersAsync(CancellationToken cancellationToken)
+    {
+        var request = new MemberListRequest { Linearizable = true };
+        var response = await calls.Invoke(UnaryMethods.MemberList, request, cancellationToken).ConfigureAwait(false);
+        return [.. response.Members.Select(Member.Of)];
+    }
 
     public async Task<Member> AddMemberAsync(IEnumerable<string> peerUrls, bool isLearner, CancellationToken cancellationToken)
     {
@@ -34,7 +38,9 @@ internal sealed class GranaryAdministration(ICalls calls) : IGranaryAdministrati
         calls.Invoke(UnaryMethods.Defragment, new DefragmentRequest(), cancellationToken);
 
     public async Task<KeyspaceHash> HashKeysAsync(long revision, CancellationToken cancellationToken) =>
-        KeyspaceHash.Of(await calls.Invoke(UnaryMethods.HashKV, new HashKVRequest { Revision = revision }, cancellationToken).ConfigureAwait(false), revision);
+        KeyspaceHash.Of(
+            await calls.Invoke(UnaryMethods.HashKV, new HashKVRequest { Revision = revision }, cancellationToken).ConfigureAwait(false),
+            revision);
 
     public async Task<uint> HashStoreAsync(CancellationToken cancellationToken) =>
         (await calls.Invoke(UnaryMethods.Hash, new HashRequest(), cancellationToken).ConfigureAwait(false)).Hash;
@@ -42,7 +48,8 @@ internal sealed class GranaryAdministration(ICalls calls) : IGranaryAdministrati
     public async Task<IReadOnlyList<Alarm>> ListAlarmsAsync(CancellationToken cancellationToken)
     {
         var request = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Get };
-        return [.. (await calls.Invoke(UnaryMethods.Alarm, request, cancellationToken).ConfigureAwait(false)).Alarms.Select(static alarm => new Alarm(alarm.MemberID, (AlarmKind)alarm.Alarm))];
+        var response = await calls.Invoke(UnaryMethods.Alarm, request, cancellationToken).ConfigureAwait(false);
+        return [.. response.Alarms.Select(static alarm => new Alarm(alarm.MemberID, (AlarmKind)alarm.Alarm))];
     }
 
     public async Task<bool> DisarmAsync(Alarm alarm, CancellationToken cancellationToken)
@@ -73,7 +80,8 @@ internal sealed class GranaryAdministration(ICalls calls) : IGranaryAdministrati
         calls.Invoke(UnaryMethods.UserDelete, new AuthUserDeleteRequest { Name = name }, cancellationToken);
 
     public Task ChangePasswordAsync(string name, string password, CancellationToken cancellationToken) =>
-        calls.Invoke(UnaryMethods.UserChangePassword, new AuthUserChangePasswordRequest { Name = name, Password = password }, cancellationToken);
+        calls.Invoke(
+            UnaryMethods.UserChangePassword, new AuthUserChangePasswordRequest { Name = name, Password = password }, cancellationToken);
 
     public async Task<IReadOnlyList<string>> GetRolesOfAsync(string user, CancellationToken cancellationToken) =>
         (await calls.Invoke(UnaryMethods.UserGet, new AuthUserGetRequest { Name = user }, cancellationToken).ConfigureAwait(false)).Roles;
@@ -95,7 +103,8 @@ internal sealed class GranaryAdministration(ICalls calls) : IGranaryAdministrati
 
     public async Task<IReadOnlyList<Permission>> GetPermissionsAsync(string role, CancellationToken cancellationToken)
     {
-        var response = await calls.Invoke(UnaryMethods.RoleGet, new AuthRoleGetRequest { Role = role }, cancellationToken).ConfigureAwait(false);
+        var response = await calls.Invoke(UnaryMethods.RoleGet, new AuthRoleGetRequest { Role = role }, cancellationToken)
+            .ConfigureAwait(false);
         return [.. response.Perm.Select(static one => new Permission(KeyRange.Of(one.Key, one.RangeEnd), (PermissionKind)one.PermType))];
     }
 
@@ -103,7 +112,8 @@ internal sealed class GranaryAdministration(ICalls calls) : IGranaryAdministrati
     {
         ArgumentNullException.ThrowIfNull(permission);
         var granted = new Protos.Permission { PermType = (PermissionType)permission.Kind, Key = permission.Keys.Key.Wrapped, RangeEnd = permission.Keys.End.Wrapped };
-        return calls.Invoke(UnaryMethods.RoleGrantPermission, new AuthRoleGrantPermissionRequest { Name = role, Perm = granted }, cancellationToken);
+        return calls.Invoke(
+            UnaryMethods.RoleGrantPermission, new AuthRoleGrantPermissionRequest { Name = role, Perm = granted }, cancellationToken);
     }
 
     public Task RevokePermissionAsync(string role, KeyRange keys, CancellationToken cancellationToken) => calls.Invoke(

@@ -87,7 +87,8 @@ public static class GranaryCoordination
         while (true)
         {
             var options = new WatchOptions { StartRevision = revision + 1 };
-            await using var updates = client.WatchAsync(Contender.All(election), options, cancellationToken).GetAsyncEnumerator(cancellationToken);
+            await using var updates = client.WatchAsync(Contender.All(election), options, cancellationToken)
+                .GetAsyncEnumerator(cancellationToken);
             var hasNext = true;
             while (hasNext)
             {

@@ -132,7 +132,8 @@ public sealed class GranaryLease : IAsyncDisposable
             var sentAt = _time.GetTimestamp();
             try
             {
-                var renewed = await _calls.Invoke(UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = Id }, _disposing.Token, remaining).ConfigureAwait(false);
+                var renewed = await _calls.Invoke(
+                    UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = Id }, _disposing.Token, remaining).ConfigureAwait(false);
                 Volatile.Write(ref _renewedAt, sentAt);
                 _isExpired = renewed.TTL <= 0;
                 return !_isExpired;

@@ -77,14 +77,17 @@ public sealed class Txn
     {
         if (_request.Success.Count + _request.Failure.Count > 0 || _request.Compare.Count == 0)
         {
-            return TxnResult.Of(await _calls.Invoke(IsRead(_request) ? UnaryMethods.ReadTxn : UnaryMethods.Txn, _request, cancellationToken).ConfigureAwait(false));
+            return TxnResult.Of(
+                await _calls.Invoke(IsRead(_request) ? UnaryMethods.ReadTxn : UnaryMethods.Txn, _request, cancellationToken)
+                    .ConfigureAwait(false));
         }
 
         // etcd treats a transaction without operations as serializable, so its conditions could see stale data. A read makes it
         // linearizable.
         var read = new RequestOp { RequestRange = new RangeRequest { Key = _request.Compare[0].Key, KeysOnly = true } };
         var readOnly = new TxnRequest { Compare = { _request.Compare }, Success = { read }, Failure = { read } };
-        return TxnResult.Of(await _calls.Invoke(UnaryMethods.ReadTxn, readOnly, cancellationToken).ConfigureAwait(false)) with { Results = [] };
+        var response = await _calls.Invoke(UnaryMethods.ReadTxn, readOnly, cancellationToken).ConfigureAwait(false);
+        return TxnResult.Of(response) with { Results = [] };
     }
 
     private static bool IsRead(TxnRequest request) => request.Success.Concat(request.Failure).All(static operation => operation.RequestCase switch

@@ -41,8 +41,8 @@ public static class AuthRules
     /// <exception cref="EtcdException">The request is rejected.</exception>
     public static AuthUserGetResponse Get(AuthState state, Caller caller, AuthUserGetRequest request)
     {
-        var isLocal = caller.External is { } external ? state.RulesOf(external).Contains(request.Name) : request.Name == (caller.User ?? "");
-        if (AccessRules.CheckAdmin(state, caller) is { } error && !isLocal)
+        var isOwn = caller.External is { } external ? state.RulesOf(external).Contains(request.Name) : request.Name == (caller.User ?? "");
+        if (AccessRules.CheckAdmin(state, caller) is { } error && !isOwn)
         {
             throw new EtcdException(error);
         }

@@ -9,7 +9,8 @@ namespace Granary.Mvcc.Evaluation;
 /// <param name="Previous">The superseded version with its value; null if there is none or it was not loaded.</param>
 /// <param name="Bulk">The deleted keys, if they are not listed individually. Of the other fields, only the key-value's <c>mod_revision</c> is
 /// then set.</param>
-public readonly record struct Effect(bool IsDelete, KeyValue KeyValue, long PreviousModRevision, KeyValue? Previous, BulkDeletion? Bulk = null)
+public readonly record struct Effect(
+    bool IsDelete, KeyValue KeyValue, long PreviousModRevision, KeyValue? Previous, BulkDeletion? Bulk = null)
 {
     /// <summary>How many keys it changes.</summary>
     public int Count => Bulk?.Count ?? 1;

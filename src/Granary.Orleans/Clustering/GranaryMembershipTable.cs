@@ -116,7 +116,10 @@ internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<Clu
         }
 
         var members = rows
-            .Select(row => Tuple.Create(MembershipRow.Decode(row.Silo, row.KeyValue.Value, alive.TryGetValue(row.Silo, out var at) ? at : null), ETags.Of(row.KeyValue.ModRevision)))
+            .Select(
+                row => Tuple.Create(
+                    MembershipRow.Decode(row.Silo, row.KeyValue.Value, alive.TryGetValue(row.Silo, out var at) ? at : null),
+                    ETags.Of(row.KeyValue.ModRevision)))
             .ToList();
         return new MembershipTableData(members, version);
     }

@@ -71,7 +71,7 @@ public static class GranaryHostingExtensions
         builder.Services.AllowClientExceptions();
         builder.Services.AddOptions<GranaryGrainStorageOptions>(name)
             .Configure(configure ?? (static _ => { }))
-            .Validate(static options => options.ChunkBytes > 0, $"{nameof(GranaryGrainStorageOptions.ChunkBytes)} must be greater than 0.");
+            .Validate(static options => options.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be greater than 0.");
         builder.Services.ConfigureNamedOptionForLogging<GranaryGrainStorageOptions>(name);
         builder.Services.AddTransient<IPostConfigureOptions<GranaryGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>();
         builder.Services.AddGrainStorage(name, static (services, name) => new GranaryGrainStorage(

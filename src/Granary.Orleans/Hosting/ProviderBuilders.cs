@@ -35,9 +35,9 @@ internal static class ProviderBuilders
     {
         public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
         {
-            builder.AddGranaryGrainStorage(name!, options => options.ChunkBytes = configurationSection[nameof(options.ChunkBytes)] is not { } text ? options.ChunkBytes
+            builder.AddGranaryGrainStorage(name!, options => options.PieceBytes = configurationSection[nameof(options.PieceBytes)] is not { } text ? options.PieceBytes
                 : int.TryParse(text, CultureInfo.InvariantCulture, out var bytes) ? bytes
-                : throw new InvalidOperationException($"{configurationSection.Path}:{nameof(options.ChunkBytes)} must be a number of bytes."));
+                : throw new InvalidOperationException($"{configurationSection.Path}:{nameof(options.PieceBytes)} must be a number of bytes."));
             ProviderClient.Add(builder.Services, configurationSection);
         }
     }

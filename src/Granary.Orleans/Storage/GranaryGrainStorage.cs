@@ -57,7 +57,7 @@ internal sealed class GranaryGrainStorage(
     {
         var keys = Keys(stateName, grainId);
         var value = options.GrainStorageSerializer.Serialize(grainState.State).ToMemory();
-        var written = value.Length <= options.ChunkBytes
+        var written = value.Length <= options.PieceBytes
             ? await Replace(keys, grainState.ETag, [Op.Put(keys.State, value)], isInPieces: false, cancellationToken)
             : await WriteChunked(keys, grainState.ETag, value, cancellationToken);
         (grainState.ETag, grainState.RecordExists) = (ETags.Of(written), true);
@@ -72,13 +72,14 @@ internal sealed class GranaryGrainStorage(
         (grainState.State, grainState.ETag, grainState.RecordExists) = (activators.GetActivator<T>().Create(), null, false);
     }
 
-    private async Task<long> WriteChunked((string State, string Pieces) keys, string? etag, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    private async Task<long> WriteChunked(
+        (string State, string Pieces) keys, string? etag, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        var count = (value.Length + options.ChunkBytes - 1) / options.ChunkBytes;
+        var count = (value.Length + options.PieceBytes - 1) / options.PieceBytes;
         if (count > MaxPieces)
         {
             throw new ArgumentException(
-                $"The state of {keys.State} has {value.Length} bytes, which exceeds the limit of {MaxPieces} chunks of {nameof(GranaryGrainStorageOptions.ChunkBytes)} ({options.ChunkBytes}) bytes each.");
+                $"The state of {keys.State} has {value.Length} bytes, which exceeds the limit of {MaxPieces} chunks of {nameof(GranaryGrainStorageOptions.PieceBytes)} ({options.PieceBytes}) bytes each.");
         }
 
         var pieces = new Pieces(Guid.NewGuid(), value.Length);
@@ -87,7 +88,7 @@ internal sealed class GranaryGrainStorage(
         for (var i = 0; i < count; i++)
         {
             var key = string.Create(CultureInfo.InvariantCulture, $"{Prefix(pieces)}{i:000}");
-            var piece = value.Slice(i * options.ChunkBytes, Math.Min(options.ChunkBytes, value.Length - (i * options.ChunkBytes)));
+            var piece = value.Slice(i * options.PieceBytes, Math.Min(options.PieceBytes, value.Length - (i * options.PieceBytes)));
             await client.PutAsync(key, piece, new PutOptions { LeaseId = lease.Id }, cancellationToken);
 
             // Keeps the chunk's value and detaches it from the lease.

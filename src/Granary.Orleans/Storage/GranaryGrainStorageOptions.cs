@@ -9,7 +9,7 @@ public sealed class GranaryGrainStorageOptions : IStorageProviderSerializerOptio
     /// The maximum number of bytes of state per request. A larger state is split into at most 32 chunks. This value must be below the
     /// servers' <c>--max-request-bytes</c>. The default is 1 MiB.
     /// </summary>
-    public int ChunkBytes { get; set; } = 1 << 20;
+    public int PieceBytes { get; set; } = 1 << 20;
 
     /// <inheritdoc/>
     public IGrainStorageSerializer GrainStorageSerializer { get; set; } = default!;

@@ -35,7 +35,10 @@ public static partial class Bootstrap
         }
 
         var summary = new LogSummary { Cluster = identity.Cluster, LastRecord = replica.AppliedIndex };
-        return options.Directory.Create(identity, options.Journal, log => log.Bootstrap(new VoterSet([replica.MemberId]), new TermNumber(replica.Term), summary.ToByteArray()));
+        return options.Directory.Create(
+            identity,
+            options.Journal,
+            log => log.Bootstrap(new VoterSet([replica.MemberId]), new TermNumber(replica.Term), summary.ToByteArray()));
     }
 
     /// <summary>Creates the Raft directory at a member's first start. It asks the other members first, because this one may have run before and lost its data.</summary>
@@ -191,7 +194,9 @@ public static partial class Bootstrap
     private static Task Found(RaftEngineOptions options, ClusterState cluster) => options.Directory.Create(
         NewIdentity(options, options.InitialCluster.IdOf(options.Name), cluster),
         options.Journal,
-        log => log.Bootstrap(new VoterSet(cluster.Members.Select(static row => row.Id)), term: 1, new LogSummary { Cluster = cluster }.ToByteArray()));
+        log =>
+            log.Bootstrap(
+                new VoterSet(cluster.Members.Select(static row => row.Id)), term: 1, new LogSummary { Cluster = cluster }.ToByteArray()));
 
     // Returns the most recent state that any of the other members has.
     private static async Task<(StateResult? Found, string? Failure)> Discover(RaftEngineOptions options, CancellationToken cancellationToken)
@@ -202,7 +207,8 @@ public static partial class Bootstrap
         return (found, found is null ? string.Join("; ", responses.Select(static response => response.Failure)) : null);
     }
 
-    private static async Task<(StateResult? State, string? Failure)> Invoke(RaftEngineOptions options, string url, CancellationToken cancellationToken)
+    private static async Task<(StateResult? State, string? Failure)> Invoke(
+        RaftEngineOptions options, string url, CancellationToken cancellationToken)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(TimeSpan.FromSeconds(5));

@@ -57,7 +57,8 @@ internal sealed class LeaderFailureDetector(RaftNode node, LeaderContact contact
         while (await timer.WaitForNextTickAsync(stopping))
         {
             // A call to the previous leader may wait for a whole timeout, and must not delay the first one to its successor.
-            if (isVoter() && contact.LastRequest.IsWithin(times.ElectionTimeout / 2) && (call.IsCompleted || called != contact.Leader.MemberId))
+            if (isVoter() && contact.LastRequest.IsWithin(times.ElectionTimeout / 2)
+                && (call.IsCompleted || called != contact.Leader.MemberId))
             {
                 called = contact.Leader.MemberId;
                 call = client.StatusOf(called, stopping);

@@ -9,7 +9,7 @@ namespace Granary.Replication.Raft.Cluster;
 /// <summary>The settings of one member of a Raft cluster.</summary>
 public sealed record RaftEngineOptions
 {
-    public const long DefaultLogBytes = 64 << 20;
+    public const long DefaultLogBytes = EngineDefaults.RaftLogBytes;
 
     public required RaftDirectory Directory { get; init; }
 

@@ -9,8 +9,9 @@ namespace Granary.Replication.Raft.Cluster;
 
 /// <summary>Runs each term that this member wins, apart from its records, and decides when to hand it over.</summary>
 /// <remarks>
-/// Raft may elect a member that cannot serve clients: a witness, or a member that is starting or stopping. Such a leader is needed when it has the newest
-/// entries, or when no silo has started yet. It replicates the log, and resigns as soon as a member that can serve has caught up.
+/// Raft may elect a member that cannot serve clients: a witness, or a member that is starting or stopping. Such a leader is needed when it
+/// has the newest entries, or when no silo has started yet. It replicates the log, and resigns as soon as a member that can serve has
+/// caught up.
 /// </remarks>
 internal sealed class RaftLeader(
     RaftOptions options,
@@ -107,7 +108,8 @@ internal sealed class RaftLeader(
         }
     }
 
-    // Replication uses the leader's own connections, so it continues while the followers cannot connect to forward their writes. They must be a majority alone.
+    // Replication uses the leader's own connections, so it continues while the followers cannot connect to forward their writes. They must
+    // be a majority alone.
     private bool IsUnreachable(WonTerm won)
     {
         // Followers of earlier versions call only once a second.

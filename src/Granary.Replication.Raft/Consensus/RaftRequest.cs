@@ -11,13 +11,16 @@ public abstract record RaftRequest(ulong From, TermNumber Term)
     public sealed record Ping(ulong From) : RaftRequest(From, 0);
 
     /// <summary>Asks whether the member would vote for the sender in the next term. It names the last entry that the sender knew to be committed in its term.</summary>
-    public sealed record PreVote(ulong From, TermNumber Term, RaftIndex LastIndex, TermNumber LastTerm, (RaftIndex Index, TermNumber Term) Committed) : RaftRequest(From, Term);
+    public sealed record PreVote(
+        ulong From, TermNumber Term, RaftIndex LastIndex, TermNumber LastTerm, (RaftIndex Index, TermNumber Term) Committed)
+        : RaftRequest(From, Term);
 
     public sealed record Vote(ulong From, TermNumber Term, RaftIndex LastIndex, TermNumber LastTerm) : RaftRequest(From, Term);
 
     /// <summary>The entries after <paramref name="PreviousIndex"/>. Without entries it is a heartbeat.</summary>
     public sealed record Append(
-        ulong From, TermNumber Term, RaftIndex PreviousIndex, TermNumber PreviousTerm, IReadOnlyList<RaftEntry> Entries, RaftIndex CommitIndex)
+        ulong From, TermNumber Term, RaftIndex PreviousIndex, TermNumber PreviousTerm, IReadOnlyList<RaftEntry> Entries,
+        RaftIndex CommitIndex)
         : RaftRequest(From, Term)
     {
         /// <summary>Whether the transport should deliver it after the previous such request, whose response may be outstanding.</summary>

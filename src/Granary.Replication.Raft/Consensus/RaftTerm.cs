@@ -24,7 +24,8 @@ public sealed class RaftTerm
         Number = number;
         TermEnded = termEnded;
         _lease = new LeaderLease(options.Times.ElectionTimeout, options.Clock, termEnded);
-        _confirmation = new LeaderConfirmation(new QuorumCheck(log, options, number, cluster.NewPingLink).Run, _lease, options.Times, termEnded);
+        _confirmation = new LeaderConfirmation(
+            new QuorumCheck(log, options, number, cluster.NewPingLink).Run, _lease, options.Times, termEnded);
         _pipeline = new ReplicationPipeline(cluster, log, options, number, termEnded);
         Ended = Task.Run(RenewLease, CancellationToken.None);
     }
@@ -48,7 +49,9 @@ public sealed class RaftTerm
 
     /// <summary>Returns once this member is confirmed to have been the leader at some point after the call started, so that a local read is linearizable.</summary>
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) =>
-        _log.Safeguards.HasFlag(Safeguards.LeaderLease) || TermEnded.IsCancellationRequested ? _confirmation.Wait(cancellationToken) : default;
+        _log.Safeguards.HasFlag(Safeguards.LeaderLease) || TermEnded.IsCancellationRequested
+            ? _confirmation.Wait(cancellationToken)
+            : default;
 
     /// <summary>Appends an entry, and returns its index once a majority of the voters have it on disk.</summary>
     /// <exception cref="EtcdException">The entry is too large, or the term is over. If the outcome is unknown, a later leader may still commit the entry.</exception>

@@ -9,7 +9,8 @@ namespace Granary.Replication.Raft.Consensus;
 /// The rounds continue while an entry is uncommitted. They repair what the pipeline does not handle: a failed or rejected request, a voter
 /// that lags, and a voter change.
 /// </remarks>
-internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, RaftOptions options, TermNumber term, CancellationToken termEnded)
+internal sealed class ReplicationPipeline(
+    LibraryCluster cluster, RaftLog log, RaftOptions options, TermNumber term, CancellationToken termEnded)
 {
     // Each entry costs a flush on every member, so more entries per round trip would gain little.
     private const int EntriesPerRoundTrip = 12;

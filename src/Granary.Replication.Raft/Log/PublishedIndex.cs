@@ -6,8 +6,8 @@ namespace Granary.Replication.Raft.Log;
 
 /// <summary>The entries that the current leader, which may be this member, has published. It is thread-safe.</summary>
 /// <remarks>
-/// A follower applies an entry only after the leader has, although it may know earlier that the entry is committed. Otherwise a read at the leader, which
-/// waits for nothing, could return an older state than an earlier read at the follower.
+/// A follower applies an entry only after the leader has, although it may know earlier that the entry is committed. Otherwise a read at the
+/// leader, which waits for nothing, could return an older state than an earlier read at the follower.
 /// </remarks>
 internal sealed class PublishedIndex(RaftLog log)
 {

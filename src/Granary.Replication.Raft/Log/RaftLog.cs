@@ -1,7 +1,6 @@
 using Granary.Log;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Commits;
-using Granary.Replication.Raft.Cluster;
 
 namespace Granary.Replication.Raft.Log;
 
@@ -84,9 +83,11 @@ public sealed class RaftLog : IDisposable
     public Task<Exception> Failed => _journal.Failed;
 
     /// <summary>The index of the uncommitted voter change; 0 if there is none.</summary>
-    internal RaftIndex PendingVoterChange => Locked(static log => log.VoterChanges(log.CommitIndex, log._content.LastIndex).LastOrDefault());
+    internal RaftIndex PendingVoterChange =>
+        Locked(static log => log.VoterChanges(log.CommitIndex, log._content.LastIndex).LastOrDefault());
 
-    internal (RaftIndex Index, TermNumber Term) LastCommitted => Locked(static log => (log.CommitIndex, log._content.TermAt(log.CommitIndex)!.Value));
+    internal (RaftIndex Index, TermNumber Term) LastCommitted =>
+        Locked(static log => (log.CommitIndex, log._content.TermAt(log.CommitIndex)!.Value));
 
     internal Task NextCommit => _committed.Next;
 
@@ -109,7 +110,8 @@ public sealed class RaftLog : IDisposable
         lock (_gate)
         {
             return _lastPosition == 0
-                ? Rebase(new JournalFrame.Base(new JournalFrame.Vote(term, 0), 1, new SnapshotMetadata(1, term, voters) { Summary = summary }))
+                ? Rebase(
+                    new JournalFrame.Base(new JournalFrame.Vote(term, 0), 1, new SnapshotMetadata(1, term, voters) { Summary = summary }))
                 : throw new InvalidOperationException("Only a new Raft log can be bootstrapped.");
         }
     }
@@ -274,7 +276,8 @@ public sealed class RaftLog : IDisposable
             for (var i = 0; i < entries.Count; i++)
             {
                 var index = first + i;
-                if (index > CommitIndex && (_content.TermAt(index) != entries[i].Term || !_safeguards.HasFlag(Safeguards.CutOnlyAtConflict)))
+                if (index > CommitIndex
+                    && (_content.TermAt(index) != entries[i].Term || !_safeguards.HasFlag(Safeguards.CutOnlyAtConflict)))
                 {
                     Stage(new JournalFrame.Entry(index, entries[i]));
                 }
@@ -332,7 +335,8 @@ public sealed class RaftLog : IDisposable
     /// <param name="entry">The committed entry.</param>
     /// <param name="knownInTerm">The other member's term. Only leaders of that term or a later one are certain to have the entry.</param>
     /// <param name="cancellationToken">A token that cancels the wait for the disk.</param>
-    internal async ValueTask LearnCommit((RaftIndex Index, TermNumber Term) entry, TermNumber knownInTerm, CancellationToken cancellationToken)
+    internal async ValueTask LearnCommit(
+        (RaftIndex Index, TermNumber Term) entry, TermNumber knownInTerm, CancellationToken cancellationToken)
     {
         if (knownInTerm <= Term && TermAt(entry.Index) == entry.Term)
         {

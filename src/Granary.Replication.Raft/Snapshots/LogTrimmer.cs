@@ -12,7 +12,8 @@ namespace Granary.Replication.Raft.Snapshots;
 /// caught up, because the transfer would otherwise repeat.
 /// A witness has no snapshot to offer instead, so it also keeps every entry that too few full voters have; see <see cref="WitnessLogs"/>.
 /// </remarks>
-internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, PublishedIndex published, StoredReplica stored, ReplicaSender sender)
+internal sealed class LogTrimmer(
+    RaftEngineOptions options, RaftLog log, PublishedIndex published, StoredReplica stored, ReplicaSender sender)
 {
     // Short, so that most entries are garbage before they reach the oldest generation.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);

@@ -94,7 +94,12 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
             {
                 var data = _chunks.MoveNext() ? _chunks.Current : [];
                 _number = number;
-                _current = new Chunk { LastRecord = _lastRecord, Data = UnsafeByteOperations.UnsafeWrap(data), Crc32C = Crc32C.Compute(data) };
+                _current = new Chunk
+                {
+                    LastRecord = _lastRecord,
+                    Data = UnsafeByteOperations.UnsafeWrap(data),
+                    Crc32C = Crc32C.Compute(data),
+                };
                 if (data.Length == 0)
                 {
                     Dispose();

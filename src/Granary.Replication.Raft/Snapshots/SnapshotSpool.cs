@@ -56,7 +56,11 @@ internal sealed class SnapshotSpool
                 chunk.WriteDelimitedTo(file);
                 if (chunk.Data.IsEmpty)
                 {
-                    await Task.Factory.StartNew(() => Complete(file, new RecordIndex(chunk.LastRecord)), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+                    await Task.Factory.StartNew(
+                        () => Complete(file, new RecordIndex(chunk.LastRecord)),
+                        CancellationToken.None,
+                        TaskCreationOptions.LongRunning,
+                        TaskScheduler.Default);
                     return true;
                 }
             }

@@ -36,8 +36,8 @@ namespace Granary.Replication.Commits;
 /// permission has since been revoked.
 /// </item>
 /// <item>
-/// A lease in its read set has changed since its snapshot (see <c>LeaseConflictIndex</c>). Otherwise a put could attach a key to a revoked lease,
-/// or a revocation could miss a key that another range has just attached.
+/// A lease in its read set has changed since its snapshot (see <c>LeaseConflictIndex</c>). Otherwise a put could attach a key to a revoked
+/// lease, or a revocation could miss a key that another range has just attached.
 /// </item>
 /// <item>Together with the batches of other ranges, it would exceed a quota.</item>
 /// <item>One of its writes was fenced, because its sender may have sent it again.</item>

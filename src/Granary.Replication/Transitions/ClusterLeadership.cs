@@ -16,7 +16,8 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 
     public Leader Leader => known.Leader;
 
-    public bool IsLeaderAlive => Leader.IsLocal ? roles.Leading?.IsLeading is true : known.LastHeartbeat.IsWithin(times.ElectionTimeout / 2);
+    public bool IsLeaderAlive =>
+        Leader.IsLocal ? roles.Leading?.IsLeading is true : known.LastHeartbeat.IsWithin(times.ElectionTimeout / 2);
 
     public bool IsFailoverOverdue => !IsLeaderAlive && !known.LastAlive.IsWithin(times.FailoverTimeout);
 
@@ -54,9 +55,11 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 
     public Task Changed(Leader seen, CancellationToken cancellationToken) => known.Changed(seen, cancellationToken);
 
-    public ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken) => new(follower.Reached(state => state.AppliedIndex >= index.Value, cancellationToken));
+    public ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken) =>
+        new(follower.Reached(state => state.AppliedIndex >= index.Value, cancellationToken));
 
-    public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) => new(follower.Reached(state => state.Revision >= revision.Value, cancellationToken));
+    public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) =>
+        new(follower.Reached(state => state.Revision >= revision.Value, cancellationToken));
 
     /// <summary>Whether requests can be served under a leader: it sends heartbeats, and this member has all records from before its term.</summary>
     public bool CanServe(Leader leader) => leader.IsLocal || (leader.Term > 0 && replica.State.LeaderId == leader.Id && IsLeaderAlive);

@@ -72,7 +72,9 @@ internal static class BackupChangesCommand
     }
 
     private static bool Touches(Effect effect, KeyRange keys) =>
-        effect.Bulk is { Within: var within } ? keys.Contains(within.Start) || within.Contains(keys.Start) : keys.Contains(effect.KeyValue.Key);
+        effect.Bulk is { Within: var within }
+            ? keys.Contains(within.Start) || within.Contains(keys.Start)
+            : keys.Contains(effect.KeyValue.Key);
 
     // A large deletion records only its bounds, so its count may include keys outside the prefix.
     private static string Describe(List<Effect> effects) => effects switch
@@ -80,7 +82,8 @@ internal static class BackupChangesCommand
         [{ Bulk: { Keys: null } bulk }, ..] => $"deleted {bulk.Count} keys of the lease {bulk.Lease:x}",
         [{ Bulk: { } bulk }, ..] => $"deleted {bulk.Count} keys from {KeyText.Quoted(bulk.Within.Start)} {(bulk.Within.ExclusiveEnd() is { } end ? $"up to {KeyText.Quoted(end)}" : "on")}",
         [var only] => $"{Verb(only)} {KeyText.Quoted(only.KeyValue.Key)}",
-        _ => $"{Verb(effects[0])} {effects.Count} keys: {KeyText.Quoted(effects[0].KeyValue.Key)} ... {KeyText.Quoted(effects[^1].KeyValue.Key)}",
+        _ => $"{Verb(effects[0])} {effects.Count} keys: " +
+            $"{KeyText.Quoted(effects[0].KeyValue.Key)} ... {KeyText.Quoted(effects[^1].KeyValue.Key)}",
     };
 
     private static string Verb(Effect effect) => effect.IsDelete ? "deleted" : "put";

@@ -25,7 +25,9 @@ internal sealed class PrefixRecovery(RemoteServer server, Replica past, KeyRange
 
     /// <summary>Returns the store's cluster ID and revision, by a read that needs the permission for the keys.</summary>
     public static async Task<ResponseHeader> HeaderOf(RemoteServer server, KeyRange keys, CancellationToken cancellationToken) =>
-        (await server.Calls.Invoke(UnaryMethods.Range, new RangeRequest { Key = keys.Start, RangeEnd = keys.End, Limit = 1, KeysOnly = true }, cancellationToken)).Header;
+        (await server.Calls.Invoke(
+            UnaryMethods.Range, new RangeRequest { Key = keys.Start, RangeEnd = keys.End, Limit = 1, KeysOnly = true },
+            cancellationToken)).Header;
 
     /// <summary>The differences, in key order.</summary>
     public async IAsyncEnumerable<RecoveryChange> Changes([EnumeratorCancellation] CancellationToken cancellationToken)
@@ -120,6 +122,7 @@ internal sealed class PrefixRecovery(RemoteServer server, Replica past, KeyRange
         }
 
         return _leases.TryGetValue(id, out var exists) ? exists
-            : _leases[id] = (await server.Calls.Invoke(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = id }, cancellationToken)).TTL >= 0;
+            : _leases[id] = (await server.Calls.Invoke(
+                UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = id }, cancellationToken)).TTL >= 0;
     }
 }

@@ -121,7 +121,8 @@ internal static class StatusCommand
     {
         try
         {
-            await server.Calls.Invoke(UnaryMethods.Range, new RangeRequest { Key = ByteString.CopyFromUtf8("health"), KeysOnly = true }, cancellationToken);
+            await server.Calls.Invoke(
+                UnaryMethods.Range, new RangeRequest { Key = ByteString.CopyFromUtf8("health"), KeysOnly = true }, cancellationToken);
         }
         catch (GranaryException exception) when (exception.StatusCode == StatusCode.PermissionDenied)
         {

@@ -60,7 +60,8 @@ internal sealed class StateCopy
     {
         await FetchKeyValues(compacted, _progress.Begin("fetching keys", count), cancellationToken);
         var (revision, leases) = await FetchLeases(history, cancellationToken);
-        var alarms = await Try(async () => (await _source.Calls.Invoke(UnaryMethods.Alarm, new AlarmRequest(), cancellationToken)).Alarms, cancellationToken);
+        var alarms = await Try(
+            async () => (await _source.Calls.Invoke(UnaryMethods.Alarm, new AlarmRequest(), cancellationToken)).Alarms, cancellationToken);
         var authRevision = await Try(() => FindAuthRevision(cancellationToken), cancellationToken);
         return stop => _load.Complete(revision, leases, alarms, authRevision, bytes => _progress.Begin("loading changes", bytes), stop);
     }
@@ -106,7 +107,9 @@ internal sealed class StateCopy
     private async Task<(long Revision, Dictionary<long, long> Leases)> FetchLeases(HistoryFetch history, CancellationToken cancellationToken)
     {
         history.TakeLeases();
-        var listed = await Try(async () => (await _source.Calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken)).Leases, cancellationToken);
+        var listed = await Try(
+            async () => (await _source.Calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken)).Leases,
+            cancellationToken);
         var leases = new LeaseTimes(_source, _retries);
         await leases.Fetch(listed.Select(static lease => lease.ID), cancellationToken);
         while (true)

@@ -87,7 +87,8 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
     {
         // Copied before the source is read, so that a lease that is granted meanwhile is not revoked.
         var inTarget = _leases.Keys.ToArray();
-        var inSource = (await source.Calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken)).Leases.Select(static lease => lease.ID).ToHashSet();
+        var listed = await source.Calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken);
+        var inSource = listed.Leases.Select(static lease => lease.ID).ToHashSet();
         foreach (var id in inTarget.Where(id => !inSource.Contains(id)))
         {
             await Revoke(id, cancellationToken);

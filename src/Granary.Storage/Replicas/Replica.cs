@@ -112,10 +112,16 @@ public sealed class Replica : IDisposable
     /// <summary>Whether there is an unfinished bulk deletion.</summary>
     public bool HasBulkDeletions => _cleanup.Count > 0;
 
-    /// <summary>Whether there is an unfinished bulk deletion and disk space for its history, so that <see cref="CleanUpBulkDeletion"/> can continue it.</summary>
+    /// <summary>
+    /// Whether there is an unfinished bulk deletion and disk space for its history, so that <see cref="CleanUpBulkDeletion"/> can continue
+    /// it.
+    /// </summary>
     public bool CanCleanUpBulkDeletion => HasBulkDeletions && (!_cleanup.WritesHistory() || HasSpaceForHistory?.Invoke() != false);
 
-    /// <summary>How many times to call <see cref="CleanUpBulkDeletion"/> between two groups of commits, so that commits cannot outpace it indefinitely.</summary>
+    /// <summary>
+    /// How many times to call <see cref="CleanUpBulkDeletion"/> between two groups of commits, so that commits cannot outpace it
+    /// indefinitely.
+    /// </summary>
     public int BulkDeletionSteps => _cleanup.StepsPerGroup;
 
     /// <summary>Whether a bulk deletion is waiting for disk space. It cannot finish until space is available or its history is compacted.</summary>

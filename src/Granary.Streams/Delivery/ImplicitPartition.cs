@@ -92,7 +92,7 @@ internal sealed partial class ImplicitPartition : Partition
 
                     // RouteGap does not find a key that the compacted revision itself has deleted.
                     var from = item.Revision == gap?.Next.Revision ? gap.Revision : item.Revision;
-                    foreach (var change in item.Commit.Events.Where(change => IsLocal(change.Kv.Key)))
+                    foreach (var change in item.Commit.Events.Where(change => IsOwn(change.Kv.Key)))
                     {
                         var isDeletion = _binding.IsPerKey && from == item.Revision && change.Type == Event.Types.EventType.Delete;
                         var deletion = isDeletion ? StreamItem.Of(from, [change], item.Commit.TraceParent) : null;
@@ -124,7 +124,7 @@ internal sealed partial class ImplicitPartition : Partition
         while (ReadOldest(keys) is [.., var last] page)
         {
             // The grain of a prefix may have missed a deletion, even if its remaining keys are unchanged.
-            foreach (var pair in page.Where(pair => IsLocal(pair.Key) && (!_binding.IsPerKey || pair.ModRevision >= gap.Revision)))
+            foreach (var pair in page.Where(pair => IsOwn(pair.Key) && (!_binding.IsPerKey || pair.ModRevision >= gap.Revision)))
             {
                 await Route(pair.Key, gap.Revision, gap.Next.Revision - 1, deletion: null, cancellationToken);
             }
@@ -152,7 +152,7 @@ internal sealed partial class ImplicitPartition : Partition
         }
     }
 
-    private bool IsLocal(ByteString key) =>
+    private bool IsOwn(ByteString key) =>
         _binding.GrainKeyOf(key.Span) is { IsEmpty: false } grain && PartitionId.IndexOf(grain) == Id.Index && !ReservedKeys.Contains(key);
 
     private async ValueTask Route(ByteString key, long from, long until, StreamItem? deletion, CancellationToken cancellationToken)

@@ -181,7 +181,10 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         await using var service = new RunningExample(serviceProgram, [$"--urls={url}", $"--ConnectionStrings:store={store}"]);
         using var http = new HttpClient { BaseAddress = new Uri(url) };
         await appHost.RunUntil(service.RunUntil(Eventually.Holds(
-            "the service is healthy", async () => await Record.ExceptionAsync(() => http.GetStringAsync("/health", Cancellation)) is null, RunningExample.StartTimeout, Cancellation)));
+            "the service is healthy",
+            async () => await Record.ExceptionAsync(() => http.GetStringAsync("/health", Cancellation)) is null,
+            RunningExample.StartTimeout,
+            Cancellation)));
 
         await using var client = new GranaryClient(store);
         await client.PutAsync("config/color", "blue", cancellationToken: Cancellation);

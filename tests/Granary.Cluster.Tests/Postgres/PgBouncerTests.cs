@@ -11,7 +11,8 @@ public sealed class PgBouncerTests : PostgresTest
     [InlineData("transaction", 2)]
     public async Task Members_write_snapshot_join_and_fail_over(string mode, int backends)
     {
-        await Database.Execute("ALTER ROLE granary SET statement_timeout = '77s'; ALTER ROLE granary SET synchronous_commit = off", Cancellation);
+        await Database.Execute(
+            "ALTER ROLE granary SET statement_timeout = '77s'; ALTER ROLE granary SET synchronous_commit = off", Cancellation);
         var port = LoopbackPorts.Take();
         var directory = Directory.CreateTempSubdirectory("granary-pgbouncer-").FullName;
         await File.WriteAllTextAsync(
@@ -30,7 +31,8 @@ public sealed class PgBouncerTests : PostgresTest
             """,
             Cancellation);
         await Unprivileged.Own(directory, Cancellation);
-        await using var pooler = new Daemon(Unprivileged.Start(await Repository.Tool("get-pgbouncer", Cancellation), [Path.Combine(directory, "pgbouncer.ini")]));
+        await using var pooler = new Daemon(
+            Unprivileged.Start(await Repository.Tool("get-pgbouncer", Cancellation), [Path.Combine(directory, "pgbouncer.ini")]));
 
         const string Flag = "--postgres-snapshot-bytes=500000";
         var first = await Leader(port, Flag);
@@ -42,7 +44,8 @@ public sealed class PgBouncerTests : PostgresTest
             await Put(i % 2 == 0 ? first : second, $"k{i % 7}", value);
         }
 
-        await new Protos.Cluster.ClusterClient(second.Channel).MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" } }, cancellationToken: Cancellation);
+        await new Protos.Cluster.ClusterClient(second.Channel)
+            .MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" } }, cancellationToken: Cancellation);
         await second.Stop(Cancellation);
         await first.Kill(Cancellation);
         var third = await Leader(port, Flag);

@@ -21,19 +21,23 @@ public sealed class PostgresClockTests : PostgresTest
         await leader.StartAgain(Cancellation);
         await follower.StartAgain(Cancellation);
         var granted = Stopwatch.GetTimestamp();
-        var lease = (await new Lease.LeaseClient(follower.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = TtlSeconds }, cancellationToken: Cancellation)).ID;
-        await new KV.KVClient(follower.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("leased"), Lease = lease }, cancellationToken: Cancellation);
+        var lease = (await new Lease.LeaseClient(follower.Channel).LeaseGrantAsync(
+            new LeaseGrantRequest { TTL = TtlSeconds }, cancellationToken: Cancellation)).ID;
+        await new KV.KVClient(follower.Channel)
+            .PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("leased"), Lease = lease }, cancellationToken: Cancellation);
 
         foreach (var hours in (int[])[1, -1, 0])
         {
             await FakeClock.Set(jumping, string.Create(CultureInfo.InvariantCulture, $"{hours * 3600:+0;-0;+0}"), Cancellation);
             async Task<TimeSpan> Offset() => await FakeClock.Read(jumping) - await FakeClock.Read(isLeader ? follower : leader);
-            await Eventually.Holds("its clock has jumped", async () => Math.Round((await Offset()).TotalHours) == hours, Generous, Cancellation);
+            await Eventually.Holds(
+                "its clock has jumped", async () => Math.Round((await Offset()).TotalHours) == hours, Generous, Cancellation);
             foreach (var server in (Server[])[leader, follower])
             {
                 await Put(server, "a", "1");
                 Assert.NotNull(await Get(server, "leased"));
-                var left = (await new Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease }, cancellationToken: Cancellation)).TTL;
+                var left = (await new Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(
+                    new LeaseTimeToLiveRequest { ID = lease }, cancellationToken: Cancellation)).TTL;
 
                 // A new term would have reset the lease to its full TTL.
                 Assert.InRange(left, TtlSeconds - (long)Stopwatch.GetElapsedTime(granted).TotalSeconds - 2, TtlSeconds);

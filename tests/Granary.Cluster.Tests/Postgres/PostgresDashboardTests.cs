@@ -34,7 +34,8 @@ public sealed class PostgresDashboardTests : PostgresTest
             foreach (var server in of)
             {
                 // A range of one key calls no grain.
-                await new KV.KVClient(server.Channel).RangeAsync(SomeKeys, deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
+                await new KV.KVClient(server.Channel)
+                    .RangeAsync(SomeKeys, deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
             }
 
             var text = await PlainHttp.Get($"{shown.Address}/console/grains/DashboardCounters", Cancellation);

@@ -31,7 +31,8 @@ public sealed class PostgresDiskTests : PostgresTest
             await full.StartAgain(Cancellation);
         }
 
-        await Eventually.Holds("it serves as before", async () => (await Get(full, "b"))?.Value.ToStringUtf8() == "3", Generous, Cancellation);
+        await Eventually.Holds(
+            "it serves as before", async () => (await Get(full, "b"))?.Value.ToStringUtf8() == "3", Generous, Cancellation);
         Assert.True(await Put(full, "c", "4") > revision);
         Assert.True(await Database.IsLedBy(other, Cancellation));
     }
@@ -44,7 +45,11 @@ public sealed class PostgresDiskTests : PostgresTest
         using var disk = SmallDisk.Over(full.Home, Mebibytes);
         await full.StartAgain(Cancellation);
         disk.Fill(leaving: 50 << 20);
-        await Eventually.Holds("it has seen that", async () => (await PlainHttp.Get(full.Address + "/health", Cancellation)).Contains("NOSPACE", StringComparison.Ordinal), Generous, Cancellation);
+        await Eventually.Holds(
+            "it has seen that",
+            async () => (await PlainHttp.Get(full.Address + "/health", Cancellation)).Contains("NOSPACE", StringComparison.Ordinal),
+            Generous,
+            Cancellation);
         await Put(full, "a", "1");
         Assert.Equal("1", (await Get(leader, "a"))!.Value.ToStringUtf8());
         Assert.Equal("1", (await Get(full, "a"))!.Value.ToStringUtf8());
@@ -94,11 +99,18 @@ public sealed class PostgresDiskTests : PostgresTest
         // The follower first: until it has noticed that its disk is full, the leader would rightly hand over to it.
         other.Fill(leaving: 50 << 20);
         await Eventually.Holds(
-            "the follower reports its full disk", async () => (await PlainHttp.Get(second.Address + "/health", Cancellation)).Contains("NOSPACE", StringComparison.Ordinal), Generous, Cancellation);
+            "the follower reports its full disk",
+            async () => (await PlainHttp.Get(second.Address + "/health", Cancellation)).Contains("NOSPACE", StringComparison.Ordinal),
+            Generous,
+            Cancellation);
         disk.Fill(leaving: 50 << 20);
         foreach (var server in (Server[])[first, second])
         {
-            await Eventually.Holds("a put is refused", async () => await Refusal(server) == "etcdserver: mvcc: database space exceeded", Generous, Cancellation);
+            await Eventually.Holds(
+                "a put is refused",
+                async () => await Refusal(server) == "etcdserver: mvcc: database space exceeded",
+                Generous,
+                Cancellation);
         }
 
         Assert.True(await Database.IsLedBy(first, Cancellation));

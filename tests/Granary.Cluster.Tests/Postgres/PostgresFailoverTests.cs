@@ -26,7 +26,8 @@ public sealed class PostgresFailoverTests : PostgresTest
         {
             var (leader, standby) = (servers[round % 2], servers[(round + 1) % 2]);
             var before = acknowledged.Count;
-            await Eventually.Holds("there are writes in this term", () => Task.FromResult(acknowledged.Count > before + 100), Generous, Cancellation);
+            await Eventually.Holds(
+                "there are writes in this term", () => Task.FromResult(acknowledged.Count > before + 100), Generous, Cancellation);
             await leader.Kill(Cancellation);
             await Leads(standby);
             await leader.StartAgain(Cancellation);
@@ -50,11 +51,14 @@ public sealed class PostgresFailoverTests : PostgresTest
         {
             var (key, value) = (written.Split('=')[0], written.Split('=')[1]);
             var range = await new KV.KVClient(survivor.Channel).RangeAsync(
-                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Revision = revision }, cancellationToken: Cancellation);
+                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Revision = revision },
+                cancellationToken: Cancellation);
             Assert.Equal((revision, value), (range.Kvs[0].ModRevision, range.Kvs[0].Value.ToStringUtf8()));
         }
 
-        Assert.Equal(await Database.Execute("SELECT max(index) FROM granary.log", Cancellation), await Database.Execute("SELECT count(*) FROM granary.log", Cancellation));
+        Assert.Equal(
+            await Database.Execute("SELECT max(index) FROM granary.log", Cancellation),
+            await Database.Execute("SELECT count(*) FROM granary.log", Cancellation));
 
         // Writes consecutive numbers, retrying each on any server until it is acknowledged.
         async Task<long> Write(int writer)
@@ -94,7 +98,9 @@ public sealed class PostgresFailoverTests : PostgresTest
         Assert.Equal("1", (await Get(leader, "a"))!.Value.ToStringUtf8());
         Assert.Contains("true", await PlainHttp.Get(follower.Address + "/health", Cancellation), StringComparison.Ordinal);
         using var watch = new Watch.WatchClient(follower.Channel).Watch(cancellationToken: Cancellation);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") } }, Cancellation);
+        await watch.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") } },
+            Cancellation);
         Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         await Put(leader, "a", "2");
         Assert.Equal("2", (await Get(follower, "a"))!.Value.ToStringUtf8());
@@ -147,7 +153,9 @@ public sealed class PostgresFailoverTests : PostgresTest
         await first.Kill(Cancellation);
         await second.Kill(Cancellation);
         using var watch = new Watch.WatchClient(survivor.Channel).Watch(cancellationToken: Cancellation);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") } }, Cancellation);
+        await watch.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") } },
+            Cancellation);
         Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         await Leads(survivor);
         for (var i = 0; i < 20; i++)
@@ -168,7 +176,8 @@ public sealed class PostgresFailoverTests : PostgresTest
         const string flag = "--election-timeout=20000";
         var first = await Leader(flag);
         Server[] servers = [first, await Follower(flag), await Follower(flag)];
-        var members = (await new Protos.Cluster.ClusterClient(first.Channel).MemberListAsync(new MemberListRequest { Linearizable = true }, cancellationToken: Cancellation)).Members;
+        var members = (await new Protos.Cluster.ClusterClient(first.Channel).MemberListAsync(
+            new MemberListRequest { Linearizable = true }, cancellationToken: Cancellation)).Members;
         Assert.Equal(servers.Select(static server => server.MemberName).Order(), members.Select(static member => member.Name).Order());
         ulong IdOf(Server server) => members.Single(member => member.Name == server.MemberName).ID;
         var maintenance = new Maintenance.MaintenanceClient(first.Channel);
@@ -178,13 +187,16 @@ public sealed class PostgresFailoverTests : PostgresTest
                 new MoveLeaderRequest { TargetID = IdOf(first) }, cancellationToken: Cancellation))).Status.Detail);
         Assert.Equal(
             "etcdserver: bad leader transferee",
-            (await Assert.ThrowsAsync<RpcException>(async () => await maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 1 }, cancellationToken: Cancellation))).Status.Detail);
+            (await Assert.ThrowsAsync<RpcException>(
+                async () => await maintenance.MoveLeaderAsync(
+                    new MoveLeaderRequest { TargetID = 1 }, cancellationToken: Cancellation))).Status.Detail);
         await maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = IdOf(servers[2]) }, cancellationToken: Cancellation);
         Assert.True(await Database.IsLedBy(servers[2], Cancellation));
         foreach (var server in servers)
         {
             await Put(server, "a", server.MemberName);
-            var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Cancellation);
+            var status = await new Maintenance.MaintenanceClient(server.Channel)
+                .StatusAsync(new StatusRequest(), cancellationToken: Cancellation);
             Assert.Equal((IdOf(servers[2]), IdOf(server)), (status.Leader, status.Header.MemberId));
         }
 
@@ -193,7 +205,8 @@ public sealed class PostgresFailoverTests : PostgresTest
         // The status command reports on all members in one table.
         await servers[1].Stop(Cancellation);
         var refused = await Assert.ThrowsAsync<RpcException>(async () =>
-            await new Maintenance.MaintenanceClient(servers[2].Channel).MoveLeaderAsync(new MoveLeaderRequest { TargetID = IdOf(servers[1]) }, cancellationToken: Cancellation));
+            await new Maintenance.MaintenanceClient(servers[2].Channel)
+                .MoveLeaderAsync(new MoveLeaderRequest { TargetID = IdOf(servers[1]) }, cancellationToken: Cancellation));
         Assert.Equal(StatusCode.Unavailable, refused.StatusCode);
         Assert.True(await Database.IsLedBy(servers[2], Cancellation));
         var told = await Tool.Granary(Cancellation, "status", "--endpoint", first.Address);
@@ -215,7 +228,8 @@ public sealed class PostgresFailoverTests : PostgresTest
         foreach (var server in servers)
         {
             var before = Volatile.Read(ref written);
-            await Eventually.Holds("there are writes", () => Task.FromResult(Volatile.Read(ref written) > before + 50), Generous, Cancellation);
+            await Eventually.Holds(
+                "there are writes", () => Task.FromResult(Volatile.Read(ref written) > before + 50), Generous, Cancellation);
             Assert.Equal(0, await server.Stop(Cancellation));
             await server.StartAgain(Cancellation);
         }
@@ -270,9 +284,13 @@ public sealed class PostgresFailoverTests : PostgresTest
         await Leads(second);
         Assert.Contains("permanently removed", (await first.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
 
-        var added = (await cluster.MemberAddAsync(new MemberAddRequest { PeerURLs = { first.PeerAddress } }, cancellationToken: Cancellation)).Member;
+        var added = (await cluster.MemberAddAsync(
+            new MemberAddRequest { PeerURLs = { first.PeerAddress } }, cancellationToken: Cancellation)).Member;
         await first.StartAgain(Cancellation);
-        Assert.Equal(added.ID, (await cluster.MemberListAsync(new MemberListRequest(), cancellationToken: Cancellation)).Members.Single(member => member.Name == first.MemberName).ID);
+        Assert.Equal(
+            added.ID,
+            (await cluster.MemberListAsync(
+                new MemberListRequest(), cancellationToken: Cancellation)).Members.Single(member => member.Name == first.MemberName).ID);
         Assert.Equal(2, await Put(first, "a", "1"));
 
         await first.Stop(Cancellation);
@@ -391,7 +409,8 @@ public sealed class PostgresFailoverTests : PostgresTest
             after += stream.ResponseStream.Current.Header.RaftTerm > 1 && killed.IsCompletedSuccessfully ? 1 : 0;
         }
 
-        Assert.Equal(lease, Assert.Single((await leases.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases).ID);
+        Assert.Equal(
+            lease, Assert.Single((await leases.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases).ID);
     }
 
     [Fact]
@@ -406,7 +425,9 @@ public sealed class PostgresFailoverTests : PostgresTest
             var revision = await Put(follower, "a", "1");
             await kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellationToken: Cancellation);
             var old = new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a"), Revision = revision - 1, Serializable = true };
-            Assert.Equal(StatusCode.OutOfRange, (await Assert.ThrowsAsync<RpcException>(async () => await kv.RangeAsync(old, cancellationToken: Cancellation))).StatusCode);
+            Assert.Equal(
+                StatusCode.OutOfRange,
+                (await Assert.ThrowsAsync<RpcException>(async () => await kv.RangeAsync(old, cancellationToken: Cancellation))).StatusCode);
         }
     }
 
@@ -416,14 +437,20 @@ public sealed class PostgresFailoverTests : PostgresTest
     {
         var first = await Leader("--bcrypt-cost=4");
         var second = await Follower("--bcrypt-cost=4");
-        var lease = (await new Lease.LeaseClient(first.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
-        await new KV.KVClient(first.Channel).PutAsync(new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("leased"), Lease = lease }, cancellationToken: Cancellation);
-        await new Auth.AuthClient(first.Channel).UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = "a" }, cancellationToken: Cancellation);
+        var lease = (await new Lease.LeaseClient(first.Channel).LeaseGrantAsync(
+            new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
+        await new KV.KVClient(first.Channel).PutAsync(
+            new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("leased"), Lease = lease }, cancellationToken: Cancellation);
+        await new Auth.AuthClient(first.Channel)
+            .UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = "a" }, cancellationToken: Cancellation);
         await first.Kill(Cancellation);
         await Leads(second);
-        var left = await new Lease.LeaseClient(second.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Cancellation);
+        var left = await new Lease.LeaseClient(second.Channel)
+            .LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Cancellation);
         Assert.InRange(left.TTL, 560, 600);
         Assert.Equal("leased", Assert.Single(left.Keys).ToStringUtf8());
-        Assert.Equal(["ann"], (await new Auth.AuthClient(second.Channel).UserListAsync(new AuthUserListRequest(), cancellationToken: Cancellation)).Users);
+        Assert.Equal(
+            ["ann"],
+            (await new Auth.AuthClient(second.Channel).UserListAsync(new AuthUserListRequest(), cancellationToken: Cancellation)).Users);
     }
 }

@@ -12,11 +12,19 @@ public sealed class PostgresMemberTests : PostgresTest
     {
         var first = await Leader();
         var second = NotStarted(null);
-        Assert.Contains("added to cluster", (await Tool.Etcdctl(first, Cancellation, "member", "add", "second", $"--peer-urls={second.PeerAddress}")).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "added to cluster",
+            (await Tool.Etcdctl(first, Cancellation, "member", "add", "second", $"--peer-urls={second.PeerAddress}")).Output,
+            StringComparison.Ordinal);
         var added = Assert.Single(await Members(first), static member => member.Name.Length == 0);
         Assert.Equal(([second.PeerAddress], 0, false), (added.PeerURLs, added.ClientURLs.Count, added.IsLearner));
-        await IsRefused(EtcdErrors.PeerUrlExists, Cluster(first).MemberAddAsync(new MemberAddRequest { PeerURLs = { second.PeerAddress } }, cancellationToken: Cancellation));
-        await IsRefused(EtcdErrors.PeerUrlExists, Cluster(first).MemberUpdateAsync(new MemberUpdateRequest { ID = added.ID, PeerURLs = { first.PeerAddress } }, cancellationToken: Cancellation));
+        await IsRefused(
+            EtcdErrors.PeerUrlExists,
+            Cluster(first).MemberAddAsync(new MemberAddRequest { PeerURLs = { second.PeerAddress } }, cancellationToken: Cancellation));
+        await IsRefused(
+            EtcdErrors.PeerUrlExists,
+            Cluster(first).MemberUpdateAsync(
+                new MemberUpdateRequest { ID = added.ID, PeerURLs = { first.PeerAddress } }, cancellationToken: Cancellation));
 
         await second.StartAgain(Cancellation);
         var started = (await Members(first)).Single(member => member.ID == added.ID);
@@ -25,7 +33,8 @@ public sealed class PostgresMemberTests : PostgresTest
         Assert.Equal(2, await Put(second, "a", "1"));
 
         // No server ever starts as this member, and it can still be removed.
-        var never = (await Cluster(second).MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" } }, cancellationToken: Cancellation)).Member;
+        var never = (await Cluster(second).MemberAddAsync(
+            new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" } }, cancellationToken: Cancellation)).Member;
         await Cluster(second).MemberRemoveAsync(new MemberRemoveRequest { ID = never.ID }, cancellationToken: Cancellation);
         Assert.Equal(2, (await Members(first)).Count);
     }
@@ -49,10 +58,14 @@ public sealed class PostgresMemberTests : PostgresTest
         var first = await Leader("--max-learners=2");
         for (var i = 1; i <= 2; i++)
         {
-            await Cluster(first).MemberAddAsync(new MemberAddRequest { PeerURLs = { $"http://127.0.0.1:{i}" }, IsLearner = true }, cancellationToken: Cancellation);
+            await Cluster(first).MemberAddAsync(
+                new MemberAddRequest { PeerURLs = { $"http://127.0.0.1:{i}" }, IsLearner = true }, cancellationToken: Cancellation);
         }
 
-        await IsRefused(EtcdErrors.TooManyLearners, Cluster(first).MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:3" }, IsLearner = true }, cancellationToken: Cancellation));
+        await IsRefused(
+            EtcdErrors.TooManyLearners,
+            Cluster(first).MemberAddAsync(
+                new MemberAddRequest { PeerURLs = { "http://127.0.0.1:3" }, IsLearner = true }, cancellationToken: Cancellation));
         await Cluster(first).MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:3" } }, cancellationToken: Cancellation);
     }
 
@@ -62,9 +75,15 @@ public sealed class PostgresMemberTests : PostgresTest
         var first = await Leader();
         var learner = NotStarted(null);
         await Put(first, "a", "1");
-        var added = (await Cluster(first).MemberAddAsync(new MemberAddRequest { PeerURLs = { learner.PeerAddress }, IsLearner = true }, cancellationToken: Cancellation)).Member;
-        await IsRefused(EtcdErrors.TooManyLearners, Cluster(first).MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" }, IsLearner = true }, cancellationToken: Cancellation));
-        await IsRefused(EtcdErrors.LearnerNotReady, Cluster(first).MemberPromoteAsync(new MemberPromoteRequest { ID = added.ID }, cancellationToken: Cancellation));
+        var added = (await Cluster(first).MemberAddAsync(
+            new MemberAddRequest { PeerURLs = { learner.PeerAddress }, IsLearner = true }, cancellationToken: Cancellation)).Member;
+        await IsRefused(
+            EtcdErrors.TooManyLearners,
+            Cluster(first).MemberAddAsync(
+                new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" }, IsLearner = true }, cancellationToken: Cancellation));
+        await IsRefused(
+            EtcdErrors.LearnerNotReady,
+            Cluster(first).MemberPromoteAsync(new MemberPromoteRequest { ID = added.ID }, cancellationToken: Cancellation));
 
         await learner.StartAgain(Cancellation);
         var leading = (await Members(first)).Single(member => member.ID != added.ID);
@@ -83,18 +102,25 @@ public sealed class PostgresMemberTests : PostgresTest
         // etcdctl 3.5 balances between its endpoints, and retries on the other one only if it recognizes the learner's error.
         for (var i = 0; i < 20; i++)
         {
-            var run = await Tool.Etcdctl(first, Cancellation, [$"--endpoints={learner.Endpoint}", .. i % 2 == 0 ? (string[])["get", "a"] : ["del", "missing"]]);
+            var run = await Tool.Etcdctl(
+                first, Cancellation, [$"--endpoints={learner.Endpoint}", .. i % 2 == 0 ? (string[])["get", "a"] : ["del", "missing"]]);
             Assert.True(run.ExitCode == 0, run.All);
         }
 
-        var old = new KV.KVClient(learner.Channel).PutAsync(new PutRequest(), new Metadata { { "client-api-version", "3.5" } }, cancellationToken: Cancellation);
+        var old = new KV.KVClient(learner.Channel)
+            .PutAsync(new PutRequest(), new Metadata { { "client-api-version", "3.5" } }, cancellationToken: Cancellation);
         await IsRefused((StatusCode.Unavailable, EtcdErrors.NotSupportedForLearner.Item2), old);
 
         using var http = new HttpClient();
         using var readiness = await http.GetAsync(new Uri($"{learner.Address}/readyz"), Cancellation);
         Assert.Contains("[-]non_learner failed", await readiness.Content.ReadAsStringAsync(Cancellation), StringComparison.Ordinal);
-        await IsRefused(EtcdErrors.BadLeaderTransferee, new Maintenance.MaintenanceClient(first.Channel).MoveLeaderAsync(new MoveLeaderRequest { TargetID = added.ID }, cancellationToken: Cancellation));
-        await IsRefused(EtcdErrors.NotEnoughStartedMembers, Cluster(first).MemberRemoveAsync(new MemberRemoveRequest { ID = leading.ID }, cancellationToken: Cancellation));
+        await IsRefused(
+            EtcdErrors.BadLeaderTransferee,
+            new Maintenance.MaintenanceClient(first.Channel)
+                .MoveLeaderAsync(new MoveLeaderRequest { TargetID = added.ID }, cancellationToken: Cancellation));
+        await IsRefused(
+            EtcdErrors.NotEnoughStartedMembers,
+            Cluster(first).MemberRemoveAsync(new MemberRemoveRequest { ID = leading.ID }, cancellationToken: Cancellation));
 
         // Only the learner is running when the leader dies. The next leader is a member that has yet to be started.
         await first.Kill(Cancellation);
@@ -104,7 +130,9 @@ public sealed class PostgresMemberTests : PostgresTest
 
         // The learner may need a moment to find the new leader, and its promotion is rejected until it has caught up.
         await Eventually.Holds("it is promoted", () => TryPromote(third, added.ID), Generous, Cancellation);
-        await IsRefused(EtcdErrors.MemberNotLearner, Cluster(third).MemberPromoteAsync(new MemberPromoteRequest { ID = added.ID }, cancellationToken: Cancellation));
+        await IsRefused(
+            EtcdErrors.MemberNotLearner,
+            Cluster(third).MemberPromoteAsync(new MemberPromoteRequest { ID = added.ID }, cancellationToken: Cancellation));
         await Eventually.Holds("it serves as the others", async () => !(await Status(learner)).IsLearner, Generous, Cancellation);
         await third.Kill(Cancellation);
         await Leads(learner);
@@ -129,7 +157,8 @@ public sealed class PostgresMemberTests : PostgresTest
     private static async Task<IReadOnlyList<Protos.Member>> Members(Server server) =>
         (await Cluster(server).MemberListAsync(new MemberListRequest { Linearizable = true }, cancellationToken: Cancellation)).Members;
 
-    private static async Task<StatusResponse> Status(Server server) => await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Cancellation);
+    private static async Task<StatusResponse> Status(Server server) =>
+        await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Cancellation);
 
     private static async Task IsRefused((StatusCode Code, string Text) error, Task call)
     {

@@ -21,13 +21,19 @@ public sealed class PostgresMixedBuildTests : PostgresTest
         var (kv, leases) = (new KV.KVClient(follower.Channel), new Lease.LeaseClient(follower.Channel));
 
         var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
-        var txn = await kv.TxnAsync(new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = Key, Lease = lease } } } }, cancellationToken: Cancellation);
+        var txn = await kv.TxnAsync(
+            new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = Key, Lease = lease } } } },
+            cancellationToken: Cancellation);
         Assert.Equal(txn.Header.Revision, (await Get(follower, "a"))!.ModRevision);
-        Assert.Equal([Key], (await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Cancellation)).Keys);
+        Assert.Equal(
+            [Key],
+            (await leases.LeaseTimeToLiveAsync(
+                new LeaseTimeToLiveRequest { ID = lease, Keys = true }, cancellationToken: Cancellation)).Keys);
 
         await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Cancellation);
         Assert.Null(await Get(follower, "a"));
-        var refusal = await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(new PutRequest { Key = Key, Lease = lease }, cancellationToken: Cancellation));
+        var refusal = await Assert.ThrowsAsync<RpcException>(
+            async () => await kv.PutAsync(new PutRequest { Key = Key, Lease = lease }, cancellationToken: Cancellation));
         Assert.Equal((StatusCode.NotFound, "etcdserver: requested lease not found"), (refusal.StatusCode, refusal.Status.Detail));
     }
 

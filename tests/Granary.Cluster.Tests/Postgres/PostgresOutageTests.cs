@@ -71,17 +71,24 @@ public sealed class PostgresOutageTests : PostgresTest
     {
         await using var wire = TcpProxy.To(Database.Port);
         Server[] servers = [await Leader(wire.Port), await Leader(wire.Port)];
-        using var watch = new Watch.WatchClient(servers[1].Channel).Watch(new Metadata { { "hasleader", "true" } }, deadline: DateTime.UtcNow + Generous, Cancellation);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } }, Cancellation);
+        using var watch = new Watch.WatchClient(servers[1].Channel)
+            .Watch(new Metadata { { "hasleader", "true" } }, deadline: DateTime.UtcNow + Generous, Cancellation);
+        await watch.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } }, Cancellation);
         Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         await AwaitMetric(servers[0], "etcd_network_peer_round_trip_time_seconds_count");
 
         wire.Set(TcpProxy.Wire.Silent);
-        Assert.Equal("etcdserver: no leader", (await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Cancellation))).Status.Detail);
+        Assert.Equal(
+            "etcdserver: no leader",
+            (await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Cancellation))).Status.Detail);
         foreach (var server in servers)
         {
             await AwaitMetric(server, "etcd_server_has_leader 0");
-            Assert.Equal(2, (await new Protos.Cluster.ClusterClient(server.Channel).MemberListAsync(new MemberListRequest(), cancellationToken: Cancellation)).Members.Count);
+            Assert.Equal(
+                2,
+                (await new Protos.Cluster.ClusterClient(server.Channel).MemberListAsync(
+                    new MemberListRequest(), cancellationToken: Cancellation)).Members.Count);
         }
 
         // A process that exceeds its time limit exits with 143.
@@ -100,7 +107,9 @@ public sealed class PostgresOutageTests : PostgresTest
         await Database.Execute("ALTER ROLE app PASSWORD 'second'", Cancellation);
         await Database.Execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'", Cancellation);
         var start = Stopwatch.GetTimestamp();
-        Assert.All(await Task.WhenAll(servers.Select(static server => server.Ended("the password has changed", Cancellation))), static code => Assert.Equal(CannotWrite, code));
+        Assert.All(
+            await Task.WhenAll(servers.Select(static server => server.Ended("the password has changed", Cancellation))),
+            static code => Assert.Equal(CannotWrite, code));
         TestContext.Current.TestOutputHelper!.WriteLine($"They exited after {Stopwatch.GetElapsedTime(start).TotalSeconds:F1} s.\n{servers[0].Log}");
         Assert.InRange(Stopwatch.GetElapsedTime(start), TimeSpan.Zero, Prompt);
         Assert.All(servers, static server => Assert.Contains("password authentication failed", server.Log.Split('\n')[^1], StringComparison.Ordinal));
@@ -113,7 +122,8 @@ public sealed class PostgresOutageTests : PostgresTest
     {
         Server[] servers = [await Leader("--log-level=debug"), await Follower("--log-level=debug")];
         var ids = await Task.WhenAll(servers.Select(static async server =>
-            (await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Cancellation)).Header.MemberId));
+            (await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(
+                new StatusRequest(), cancellationToken: Cancellation)).Header.MemberId));
         foreach (var (server, other) in servers.Zip(ids.Reverse()))
         {
             await AwaitMetric(server, $"etcd_network_peer_sent_bytes_total{{To=\"{other:x}\"}} [1-9]");
@@ -127,7 +137,11 @@ public sealed class PostgresOutageTests : PostgresTest
     }
 
     private static Task AwaitMetric(Server server, string pattern) =>
-        Eventually.Holds(pattern, async () => Regex.IsMatch(await PlainHttp.Get($"{server.Address}/metrics", Cancellation), pattern), Generous, Cancellation);
+        Eventually.Holds(
+            pattern,
+            async () => Regex.IsMatch(await PlainHttp.Get($"{server.Address}/metrics", Cancellation), pattern),
+            Generous,
+            Cancellation);
 
     private static async Task<bool> TryPut(Server server)
     {

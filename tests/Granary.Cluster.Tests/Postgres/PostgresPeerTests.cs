@@ -73,7 +73,11 @@ public sealed class PostgresPeerTests : PostgresTest
 
         var third = Named("third", "localhost");
         var starting = third.StartAgain(Cancellation);
-        await Eventually.Holds("the other name is rejected", () => Task.FromResult(third.Log.Contains("subject: CN=second", StringComparison.Ordinal)), Generous, Cancellation);
+        await Eventually.Holds(
+            "the other name is rejected",
+            () => Task.FromResult(third.Log.Contains("subject: CN=second", StringComparison.Ordinal)),
+            Generous,
+            Cancellation);
         Assert.DoesNotContain("subject: CN=first", third.Log, StringComparison.Ordinal);
         await second.Stop(Cancellation);
         await starting;
@@ -122,8 +126,10 @@ public sealed class PostgresPeerTests : PostgresTest
             foreach (var (giver, other) in ((Server, Server)[])[(first, second), (second, first)])
             {
                 var token = await LogInAsRoot(giver, "r");
-                await new KV.KVClient(other.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Cancellation);
-                await new KV.KVClient(giver.Channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Cancellation);
+                await new KV.KVClient(other.Channel)
+                    .PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Cancellation);
+                await new KV.KVClient(giver.Channel)
+                    .RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Cancellation);
             }
         }
     }
@@ -152,10 +158,12 @@ public sealed class PostgresPeerTests : PostgresTest
 
         // A member that joins now reads a different value than the others have.
         await Database.Execute(
-            "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')", Cancellation);
+            "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')",
+            Cancellation);
         var wrong = await Follower(flag);
         Assert.Equal("wrong", (await Get(wrong, "a", isSerializable: true))!.Value.ToStringUtf8());
-        var members = (await new Protos.Cluster.ClusterClient(leader.Channel).MemberListAsync(new MemberListRequest(), cancellationToken: Cancellation)).Members;
+        var members = (await new Protos.Cluster.ClusterClient(leader.Channel).MemberListAsync(
+            new MemberListRequest(), cancellationToken: Cancellation)).Members;
         var maintenance = new Maintenance.MaintenanceClient(leader.Channel);
         Google.Protobuf.Collections.RepeatedField<AlarmMember> alarms = [];
         await Eventually.Holds(
@@ -177,7 +185,8 @@ public sealed class PostgresPeerTests : PostgresTest
         Assert.Equal("right", (await Get(await Follower(flag), "a"))!.Value.ToStringUtf8());
 
         await Database.Execute(
-            "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')", Cancellation);
+            "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')",
+            Cancellation);
         var refused = await NotStarted(null, flag).StartExpectingRefusal(Cancellation);
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("differs from the other members' replicas at revision 2", refused.Said, StringComparison.Ordinal);

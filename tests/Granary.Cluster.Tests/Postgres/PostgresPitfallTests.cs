@@ -36,7 +36,11 @@ public sealed class PostgresPitfallTests : PostgresTest
             await Eventually.Holds("writes are refused", () => Task.FromResult(refused > before + 10), Generous, Cancellation);
             await auth.AuthDisableAsync(new AuthDisableRequest(), await LogInAsRoot(servers[0], "r"), cancellationToken: Cancellation);
             var then = written.ToArray();
-            await Eventually.Holds("everybody writes", () => Task.FromResult(written.Zip(then).All(static pair => pair.First > pair.Second)), Generous, Cancellation);
+            await Eventually.Holds(
+                "everybody writes",
+                () => Task.FromResult(written.Zip(then).All(static pair => pair.First > pair.Second)),
+                Generous,
+                Cancellation);
         }
 
         await ending.CancelAsync();
@@ -80,7 +84,8 @@ public sealed class PostgresPitfallTests : PostgresTest
         Assert.Equal("1", (await Get(behind, "k", isSerializable: true))!.Value.ToStringUtf8());
         using var watch = new Watch.WatchClient(behind.Channel).Watch(cancellationToken: Cancellation);
         await watch.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key, StartRevision = seen + 1, ProgressNotify = true } }, Cancellation);
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key, StartRevision = seen + 1, ProgressNotify = true } },
+            Cancellation);
         Assert.True(await watch.ResponseStream.MoveNext(Cancellation) && watch.ResponseStream.Current.Created);
         var next = watch.ResponseStream.MoveNext(Cancellation);
         await Put(leader, "k", "11");
@@ -102,7 +107,8 @@ public sealed class PostgresPitfallTests : PostgresTest
 
         for (long compacted = 20; compacted <= revisions; compacted += 20)
         {
-            var compaction = new KV.KVClient(servers[compacted / 20 % Members].Channel).CompactAsync(new CompactionRequest { Revision = compacted }, cancellationToken: Cancellation).ResponseAsync;
+            var compaction = new KV.KVClient(servers[compacted / 20 % Members].Channel)
+                .CompactAsync(new CompactionRequest { Revision = compacted }, cancellationToken: Cancellation).ResponseAsync;
             await Task.WhenAll(servers.SelectMany(server => ((long[])[compacted - 5, compacted, compacted + 5]).Select(revision => Txn(server, revision))));
             await compaction;
             foreach (var server in servers)

@@ -42,14 +42,16 @@ public sealed class PostgresPromotionTests : PostgresTest
         foreach (var (revision, (key, value)) in acknowledged)
         {
             var range = await new KV.KVClient(survivor.Channel).RangeAsync(
-                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Revision = revision }, cancellationToken: Cancellation);
+                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Revision = revision },
+                cancellationToken: Cancellation);
             Assert.Equal((revision, value), (range.Kvs[0].ModRevision, range.Kvs[0].Value.ToStringUtf8()));
         }
 
         Task Written()
         {
             var before = acknowledged.Count;
-            return Eventually.Holds("there are writes again", () => Task.FromResult(acknowledged.Count > before + WritesBetween), Generous, Cancellation);
+            return Eventually.Holds(
+                "there are writes again", () => Task.FromResult(acknowledged.Count > before + WritesBetween), Generous, Cancellation);
         }
 
         async Task Write(int writer)

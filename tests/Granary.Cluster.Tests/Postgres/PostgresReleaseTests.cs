@@ -8,14 +8,20 @@ public sealed class PostgresReleaseTests : PostgresTest
     public async Task The_release_refuses_a_store_with_a_limit_and_leaves_it_usable()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=embedded");
-        Assert.Equal(0, (await Tool.Granary(Cancellation, "limit", "set", "--prefix", "a", "--max-keys", "7", "--endpoints", server.Endpoint)).ExitCode);
+        Assert.Equal(
+            0,
+            (await Tool.Granary(
+                Cancellation, "limit", "set", "--prefix", "a", "--max-keys", "7", "--endpoints", server.Endpoint)).ExitCode);
         await server.Stop(Cancellation);
         server.Program = await Releases.Program(Releases.BeforeClusterVersions, Cancellation);
         Assert.Contains("format 6", (await server.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
 
         server.Program = null;
         await server.StartAgain(Cancellation);
-        Assert.Contains("\"max_keys\": \"7\"", (await Tool.Granary(Cancellation, "limit", "list", "--json", "--endpoints", server.Endpoint)).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "\"max_keys\": \"7\"",
+            (await Tool.Granary(Cancellation, "limit", "list", "--json", "--endpoints", server.Endpoint)).Output,
+            StringComparison.Ordinal);
     }
 
     [Fact]
@@ -29,7 +35,8 @@ public sealed class PostgresReleaseTests : PostgresTest
             await server.StartAgain(Cancellation);
         }
 
-        var lease = (await new Lease.LeaseClient(servers[0].Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 1000 }, cancellationToken: Cancellation)).ID;
+        var lease = (await new Lease.LeaseClient(servers[0].Channel).LeaseGrantAsync(
+            new LeaseGrantRequest { TTL = 1000 }, cancellationToken: Cancellation)).ID;
         var refusal = await NotStarted(null, "--hold-upgrade").StartExpectingRefusal(Cancellation);
         Assert.Contains("need an upgrade that cannot be undone", refusal.Said, StringComparison.Ordinal);
 
@@ -37,8 +44,10 @@ public sealed class PostgresReleaseTests : PostgresTest
         Assert.True(await Database.IsLedBy(servers[0], Cancellation));
         await AssertAllServe();
 
-        var successor = (await new Maintenance.MaintenanceClient(servers[1].Channel).StatusAsync(new StatusRequest(), cancellationToken: Cancellation)).Header.MemberId;
-        await new Maintenance.MaintenanceClient(servers[0].Channel).MoveLeaderAsync(new MoveLeaderRequest { TargetID = successor }, cancellationToken: Cancellation);
+        var successor = (await new Maintenance.MaintenanceClient(servers[1].Channel).StatusAsync(
+            new StatusRequest(), cancellationToken: Cancellation)).Header.MemberId;
+        await new Maintenance.MaintenanceClient(servers[0].Channel)
+            .MoveLeaderAsync(new MoveLeaderRequest { TargetID = successor }, cancellationToken: Cancellation);
         await Leads(servers[1]);
         await AssertAllServe();
 
@@ -64,7 +73,10 @@ public sealed class PostgresReleaseTests : PostgresTest
             {
                 var revision = await Put(server, "a", server.MemberName);
                 Assert.All(await Task.WhenAll(servers.Select(static reader => Get(reader, "a"))), read => Assert.Equal(revision, read!.ModRevision));
-                Assert.Equal(1000, (await new Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease }, cancellationToken: Cancellation)).GrantedTTL);
+                Assert.Equal(
+                    1000,
+                    (await new Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(
+                        new LeaseTimeToLiveRequest { ID = lease }, cancellationToken: Cancellation)).GrantedTTL);
             }
         }
     }

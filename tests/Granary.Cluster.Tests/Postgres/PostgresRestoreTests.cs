@@ -38,19 +38,29 @@ public sealed class PostgresRestoreTests : PostgresTest
         var second = await Follower();
         var headers = await LogInAsRoot(second, "secret");
         var kv = new KV.KVClient(second.Channel);
-        var all = await kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") }, headers, cancellationToken: Cancellation);
+        var all = await kv.RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") },
+            headers,
+            cancellationToken: Cancellation);
         Assert.Equal((Values, Values + 1), ((int)all.Count, (int)all.Header.Revision));
         Assert.All(all.Kvs, static pair => Assert.Equal(Value, pair.Value.ToStringUtf8()));
-        var lease = await new Protos.Lease.LeaseClient(second.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 7, Keys = true }, headers, cancellationToken: Cancellation);
+        var lease = await new Protos.Lease.LeaseClient(second.Channel)
+            .LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 7, Keys = true }, headers, cancellationToken: Cancellation);
         Assert.Equal((1000, "k0"), ((int)lease.GrantedTTL, Assert.Single(lease.Keys).ToStringUtf8()));
 
         // The first member is now an ordinary replica, like the others.
         await first.Kill(Cancellation);
         await Eventually.Holds("the other one leads", () => Database.IsLedBy(second, Cancellation), Generous, Cancellation);
-        Assert.Equal(Values + 2, (await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("new") }, headers, cancellationToken: Cancellation)).Header.Revision);
+        Assert.Equal(
+            Values + 2,
+            (await kv.PutAsync(
+                new PutRequest { Key = ByteString.CopyFromUtf8("new") }, headers, cancellationToken: Cancellation)).Header.Revision);
         await first.StartAgain(Cancellation);
         headers = await LogInAsRoot(first, "secret");
-        Assert.Equal(1, (await new KV.KVClient(first.Channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("new") }, headers, cancellationToken: Cancellation)).Count);
+        Assert.Equal(
+            1,
+            (await new KV.KVClient(first.Channel).RangeAsync(
+                new RangeRequest { Key = ByteString.CopyFromUtf8("new") }, headers, cancellationToken: Cancellation)).Count);
     }
 
     [Fact]
@@ -73,11 +83,13 @@ public sealed class PostgresRestoreTests : PostgresTest
     private static async Task<string> Snapshot()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
-        await new Protos.Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 1000 }, cancellationToken: Cancellation);
+        await new Protos.Lease.LeaseClient(server.Channel)
+            .LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 1000 }, cancellationToken: Cancellation);
         for (var i = 0; i < Values; i++)
         {
             await new KV.KVClient(server.Channel).PutAsync(
-                new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = ByteString.CopyFromUtf8(Value), Lease = i == 0 ? 7 : 0 }, cancellationToken: Cancellation);
+                new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = ByteString.CopyFromUtf8(Value), Lease = i == 0 ? 7 : 0 },
+                cancellationToken: Cancellation);
         }
 
         var auth = new Protos.Auth.AuthClient(server.Channel);

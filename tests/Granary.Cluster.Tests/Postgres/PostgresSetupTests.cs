@@ -36,7 +36,8 @@ public sealed class PostgresSetupTests : PostgresTest
         var quoted = $"\"{Schema.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
         await Database.Execute("CREATE ROLE app LOGIN", Cancellation);
         var server = Over($"{Database.ConnectionString()};Username=app", $"--postgres-schema={Schema}", "--postgres-snapshot-bytes=100000");
-        Assert.Contains("USAGE and CREATE on an existing schema", (await server.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
+        Assert.Contains(
+            "USAGE and CREATE on an existing schema", (await server.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
 
         await Database.Execute($"CREATE SCHEMA {quoted}; GRANT USAGE, CREATE ON SCHEMA {quoted} TO app", Cancellation);
         await server.StartAgain(Cancellation);
@@ -105,7 +106,9 @@ public sealed class PostgresSetupTests : PostgresTest
                 {
                     if (await Scalar($"SELECT coalesce(sum(length(record)), 0)::bigint FROM granary.log WHERE index > {snapshot}") < 2 * Interval)
                     {
-                        await new KV.KVClient(server.Channel).CompactAsync(new CompactionRequest { Revision = await Put(server, "a", value), Physical = true }, cancellationToken: Cancellation);
+                        await new KV.KVClient(server.Channel).CompactAsync(
+                            new CompactionRequest { Revision = await Put(server, "a", value), Physical = true },
+                            cancellationToken: Cancellation);
                     }
 
                     return await Scalar("SELECT coalesce(max(index), 0) FROM granary.snapshot") > snapshot;
@@ -137,6 +140,7 @@ public sealed class PostgresSetupTests : PostgresTest
             Assert.Equal(1, await Scalar("SELECT min(index) FROM granary.log"));
         }
 
-        await Eventually.Holds("old records are gone", async () => await Scalar("SELECT min(index) FROM granary.log") > 1, Generous, Cancellation);
+        await Eventually.Holds(
+            "old records are gone", async () => await Scalar("SELECT min(index) FROM granary.log") > 1, Generous, Cancellation);
     }
 }

@@ -38,11 +38,14 @@ public sealed class PostgresTroubleTests : PostgresTest
         Assert.Equal("etcdserver: request timed out", (await Assert.ThrowsAsync<RpcException>(() => Get(server, "a"))).Status.Detail);
 
         // A call that requires a leader, or asks which member it is, learns immediately that there is none.
-        var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Cancellation);
+        var status = await new Maintenance.MaintenanceClient(server.Channel)
+            .StatusAsync(new StatusRequest(), cancellationToken: Cancellation);
         Assert.Equal((0UL, "etcdserver: no leader"), (status.Leader, status.Errors[0]));
         Assert.Contains("RAFT NO LEADER", await PlainHttp.Get(server.Address + "/health", Cancellation), StringComparison.Ordinal);
         var refused = await Assert.ThrowsAsync<RpcException>(async () => await new KV.KVClient(server.Channel).PutAsync(
-            new PutRequest { Key = ByteString.CopyFromUtf8("d") }, new Metadata { { "hasleader", "true" } }, cancellationToken: Cancellation));
+            new PutRequest { Key = ByteString.CopyFromUtf8("d") },
+            new Metadata { { "hasleader", "true" } },
+            cancellationToken: Cancellation));
         Assert.Equal((StatusCode.Unavailable, "etcdserver: no leader"), (refused.StatusCode, refused.Status.Detail));
 
         await Database.StartAgain(Cancellation);
@@ -77,7 +80,11 @@ public sealed class PostgresTroubleTests : PostgresTest
 
         // By then the keep-alive has detected the broken idle connection, so the next statement fails differently.
         var ended = Stopwatch.GetTimestamp();
-        await Eventually.Holds("the keep-alive was sent", () => Task.FromResult(Stopwatch.GetElapsedTime(ended) > TimeSpan.FromSeconds(7)), Generous, Cancellation);
+        await Eventually.Holds(
+            "the keep-alive was sent",
+            () => Task.FromResult(Stopwatch.GetElapsedTime(ended) > TimeSpan.FromSeconds(7)),
+            Generous,
+            Cancellation);
         Assert.Equal(3, await Put(server, "a", "2"));
     }
 
@@ -99,7 +106,9 @@ public sealed class PostgresTroubleTests : PostgresTest
             Assert.Equal(1, (await Get(server, $"k{i}"))!.Version);
         }
 
-        Assert.Equal(await Database.Execute("SELECT max(index) FROM granary.log", Cancellation), await Database.Execute("SELECT count(*) FROM granary.log", Cancellation));
+        Assert.Equal(
+            await Database.Execute("SELECT max(index) FROM granary.log", Cancellation),
+            await Database.Execute("SELECT count(*) FROM granary.log", Cancellation));
     }
 
     [Theory]
@@ -174,7 +183,8 @@ public sealed class PostgresTroubleTests : PostgresTest
         Assert.Equal("1", (await Get(behind, "early"))!.Value.ToStringUtf8());
         await behind.Stop(Cancellation);
         await leader.StartAgain(Cancellation);
-        var lease = (await new Lease.LeaseClient(leader.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
+        var lease = (await new Lease.LeaseClient(leader.Channel).LeaseGrantAsync(
+            new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
         long revision = 0;
         for (var i = 0; (long)(await Database.Execute("SELECT coalesce(min(index), 0) FROM granary.log", Cancellation))! < 10; i++)
         {
@@ -193,11 +203,15 @@ public sealed class PostgresTroubleTests : PostgresTest
         {
             Assert.Equal(hash, await Hash(server, revision));
             Assert.Equal("1", (await Get(server, "early"))!.Value.ToStringUtf8());
-            Assert.Equal([lease], (await new Lease.LeaseClient(server.Channel).LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases.Select(static status => status.ID));
+            Assert.Equal(
+                [lease],
+                (await new Lease.LeaseClient(server.Channel).LeaseLeasesAsync(
+                    new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases.Select(static status => status.ID));
         }
 
         static async Task<uint> Hash(Server server, long revision) =>
-            (await new Maintenance.MaintenanceClient(server.Channel).HashKVAsync(new HashKVRequest { Revision = revision }, cancellationToken: Cancellation)).Hash;
+            (await new Maintenance.MaintenanceClient(server.Channel).HashKVAsync(
+                new HashKVRequest { Revision = revision }, cancellationToken: Cancellation)).Hash;
     }
 
     [Fact]
@@ -214,7 +228,8 @@ public sealed class PostgresTroubleTests : PostgresTest
             await Put(leader, $"k{i % 7}", $"{i}{value}");
         }
 
-        await Eventually.Holds("the follower says so", () => Task.FromResult(follower.Log.Contains(made, StringComparison.Ordinal)), Generous, Cancellation);
+        await Eventually.Holds(
+            "the follower says so", () => Task.FromResult(follower.Log.Contains(made, StringComparison.Ordinal)), Generous, Cancellation);
         Assert.DoesNotContain(made, leader.Log, StringComparison.Ordinal);
     }
 
@@ -249,7 +264,8 @@ public sealed class PostgresTroubleTests : PostgresTest
 
         await Eventually.Holds(
             "a sign of life waits for the standby",
-            async () => (long)(await Database.Execute("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'", Cancellation))! > 0,
+            async () =>
+                (long)(await Database.Execute("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'", Cancellation))! > 0,
             Generous,
             Cancellation);
 
@@ -272,7 +288,8 @@ public sealed class PostgresTroubleTests : PostgresTest
         await Put(server, "a", "2");
         await server.Stop(Cancellation);
         await Database.Execute(
-            "DELETE FROM granary.log WHERE index > 2; UPDATE granary.leadership SET term = 1; UPDATE granary.writer SET term = 1", Cancellation);
+            "DELETE FROM granary.log WHERE index > 2; UPDATE granary.leadership SET term = 1; UPDATE granary.writer SET term = 1",
+            Cancellation);
         var refusal = await server.StartExpectingRefusal(Cancellation);
         Assert.Equal(1, refusal.ExitCode);
         Assert.Contains("the database has lost records", refusal.Said, StringComparison.Ordinal);
@@ -305,7 +322,11 @@ public sealed class PostgresTroubleTests : PostgresTest
         var second = await Follower();
         var third = await Follower();
         await first.Kill(Cancellation);
-        await Eventually.Holds("another leads", async () => await Database.IsLedBy(second, Cancellation) || await Database.IsLedBy(third, Cancellation), Generous, Cancellation);
+        await Eventually.Holds(
+            "another leads",
+            async () => await Database.IsLedBy(second, Cancellation) || await Database.IsLedBy(third, Cancellation),
+            Generous,
+            Cancellation);
         var (leader, follower) = await Database.IsLedBy(second, Cancellation) ? (second, third) : (third, second);
         for (var i = 0; i < 20; i++)
         {
@@ -344,7 +365,8 @@ public sealed class PostgresTroubleTests : PostgresTest
         // either case.
         await follower.Ended("the database has lost its records", Cancellation);
         Assert.Matches("the database has lost records|I have been told I am dead", follower.Log);
-        Assert.Contains("the database has lost records", (await follower.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
+        Assert.Contains(
+            "the database has lost records", (await follower.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -38,7 +38,9 @@ public sealed class FollowerCompactionTests : RaftTest
         (await Task.WhenAll(Enumerable.Range(0, Versions).Select(_ => Write(server, "key")))).Max();
 
     private static async Task Compact(Server server, long revision, bool physical) => await new KV.KVClient(server.Channel).CompactAsync(
-        new CompactionRequest { Revision = revision, Physical = physical }, deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
+        new CompactionRequest { Revision = revision, Physical = physical },
+        deadline: DateTime.UtcNow + Generous,
+        cancellationToken: Cancellation);
 
     private static Task<double?> RemovedVersions(Server server) =>
         RaftGroup.Metric(server, "etcd_debugging_mvcc_db_compaction_keys_total", Cancellation);

@@ -44,7 +44,8 @@ public sealed class GrowthTests : RaftTest
         var adding = cluster.MemberAddAsync(add, deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation).ResponseAsync;
         while (!adding.IsCompleted)
         {
-            var updated = await cluster.MemberUpdateAsync(new() { ID = self.ID, PeerURLs = { self.PeerURLs } }, cancellationToken: Cancellation);
+            var updated = await cluster.MemberUpdateAsync(
+                new() { ID = self.ID, PeerURLs = { self.PeerURLs } }, cancellationToken: Cancellation);
             Assert.Equal(self.PeerURLs, updated.Members.Single(member => member.ID == self.ID).PeerURLs);
         }
 
@@ -64,7 +65,8 @@ public sealed class GrowthTests : RaftTest
 
         var add = new MemberAddRequest { PeerURLs = { $"http://127.0.0.1:{LoopbackPorts.Take()}" }, IsLearner = true };
         Assert.Equal(2, (await new Protos.Cluster.ClusterClient(first.Channel).MemberAddAsync(add, call)).Members.Count);
-        await Eventually.Holds("the key expires", async () => (await kv.RangeAsync(new() { Key = key }, call)).Count == 0, Generous, Cancellation);
+        await Eventually.Holds(
+            "the key expires", async () => (await kv.RangeAsync(new() { Key = key }, call)).Count == 0, Generous, Cancellation);
     }
 
     [Fact]

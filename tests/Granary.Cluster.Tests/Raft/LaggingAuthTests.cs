@@ -16,7 +16,8 @@ public sealed class LaggingAuthTests : RaftTest
         await AuthSetup.Enable(leader, Cancellation);
         var (kv, key) = (new KV.KVClient(follower.Channel), Utf8Text.Bytes("key"));
 
-        using var read = kv.RangeAsync(new RangeRequest { Key = key }, await LogInAsRoot(leader, "root"), DateTime.UtcNow + Generous, Cancellation);
+        using var read = kv.RangeAsync(
+            new RangeRequest { Key = key }, await LogInAsRoot(leader, "root"), DateTime.UtcNow + Generous, Cancellation);
 
         // This call follows on the same connection, and needs no token yet.
         await kv.RangeAsync(new RangeRequest { Key = key, Serializable = true }, cancellationToken: Cancellation);

@@ -17,7 +17,11 @@ public sealed class RaftCatchUpTests : RaftTest
         var process = lagging.ProcessId;
         group.PeerWireOf(lagging).Set(TcpProxy.Wire.Cut);
         await WriteMebibytes(leader, "large", 24);
-        await Eventually.Holds("the log is trimmed", async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Cancellation) < 8 << 20, Generous, Cancellation);
+        await Eventually.Holds(
+            "the log is trimmed",
+            async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Cancellation) < 8 << 20,
+            Generous,
+            Cancellation);
         using var http = new HttpClient();
         var lags = await http.GetFromJsonAsync<Dictionary<ulong, long>>($"{leader.Address}/console/lag", Cancellation);
         Assert.Equal(0, lags![(await StatusOf(leader)).Header.MemberId]);
@@ -115,7 +119,11 @@ public sealed class RaftCatchUpTests : RaftTest
         var lagging = AnyBut(group, leader);
         await lagging.Kill(Cancellation);
         await WriteMebibytes(leader, "large", 16);
-        await Eventually.Holds("the log is trimmed", async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Cancellation) < 8 << 20, Generous, Cancellation);
+        await Eventually.Holds(
+            "the log is trimmed",
+            async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Cancellation) < 8 << 20,
+            Generous,
+            Cancellation);
 
         await Task.WhenAll(group.Servers.Select(static server => server.Kill(Cancellation)));
         await Task.WhenAll(leader.StartAgain(Cancellation), lagging.StartAgain(Cancellation));
@@ -131,7 +139,8 @@ public sealed class RaftCatchUpTests : RaftTest
         var slow = AnyBut(group, leader);
         group.PeerWireOf(slow).Set(TcpProxy.Wire.Trickling);
         await WriteMebibytes(leader, "large", 1);
-        await Eventually.Holds("it has the value", async () => await Get(slow, "large0", isSerializable: true) is not null, 2 * Generous, Cancellation);
+        await Eventually.Holds(
+            "it has the value", async () => await Get(slow, "large0", isSerializable: true) is not null, 2 * Generous, Cancellation);
     }
 
     [Fact]
@@ -180,7 +189,8 @@ public sealed class RaftCatchUpTests : RaftTest
         var lagging = AnyBut(group, leader, witness);
         Assert.False(Directory.Exists(Path.Combine(witness.DataDirectory, "store")));
         Assert.Empty((await MembersOf(leader)).Single(member => member.Name == witness.MemberName).ClientURLs);
-        Assert.Contains("witness", (await Tool.Granary(Cancellation, "status", "--endpoint", leader.Endpoint)).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "witness", (await Tool.Granary(Cancellation, "status", "--endpoint", leader.Endpoint)).Output, StringComparison.Ordinal);
 
         // More than a member with a replica would keep.
         await lagging.Kill(Cancellation);

@@ -25,7 +25,9 @@ public sealed class RaftFailoverTests : RaftTest
         Assert.Equal("2", await Read(leader, "after"));
         await AssertEqualReplicas(group.Servers);
 
-        Assert.All(await Task.WhenAll(group.Servers.Select(static server => server.Stop(Cancellation))), static exitCode => Assert.Equal(0, exitCode));
+        Assert.All(
+            await Task.WhenAll(group.Servers.Select(static server => server.Stop(Cancellation))),
+            static exitCode => Assert.Equal(0, exitCode));
         var check = await Tool.Granary(Cancellation, "check", leader.DataDirectory);
         Assert.Contains("log: a Raft journal", check.Output, StringComparison.Ordinal);
         Assert.Equal(0, check.ExitCode);
@@ -72,7 +74,11 @@ public sealed class RaftFailoverTests : RaftTest
         await AssertServesNoStaleRead(leader);
 
         // The others declare its silo dead, which it learns when the partition ends.
-        await Eventually.Holds("its silo is declared dead", async () => await RaftGroup.Metric(other, "granary_raft_silos", Cancellation) == 2, 2 * Generous, Cancellation);
+        await Eventually.Holds(
+            "its silo is declared dead",
+            async () => await RaftGroup.Metric(other, "granary_raft_silos", Cancellation) == 2,
+            2 * Generous,
+            Cancellation);
         group.Heal();
         await Logs(leader, "restarting the server");
         Assert.Equal("new", await Read(leader, "a"));
@@ -87,7 +93,11 @@ public sealed class RaftFailoverTests : RaftTest
         var group = await Found(3);
         var leader = await group.AwaitLeader(Generous, Cancellation);
         group.PeerWireOf(leader).Set(TcpProxy.Wire.Silent);
-        await Eventually.Holds("another member is the leader", async () => await group.Leader(Cancellation) is { } next && next != leader, Generous, Cancellation);
+        await Eventually.Holds(
+            "another member is the leader",
+            async () => await group.Leader(Cancellation) is { } next && next != leader,
+            Generous,
+            Cancellation);
         await Write(AnyBut(group, leader), "a");
     }
 
@@ -144,7 +154,8 @@ public sealed class RaftFailoverTests : RaftTest
     {
         Assert.Equal("old", (await Get(replaced, "a", isSerializable: true))!.Value.ToStringUtf8());
         var read = new KV.KVClient(replaced.Channel)
-            .RangeAsync(new RangeRequest { Key = Utf8Text.Bytes("a") }, deadline: DateTime.UtcNow.AddSeconds(3), cancellationToken: Cancellation);
+            .RangeAsync(
+                new RangeRequest { Key = Utf8Text.Bytes("a") }, deadline: DateTime.UtcNow.AddSeconds(3), cancellationToken: Cancellation);
         Assert.Equal(StatusCode.DeadlineExceeded, (await Assert.ThrowsAsync<RpcException>(() => read.ResponseAsync)).StatusCode);
     }
 

@@ -15,7 +15,8 @@ public sealed class RaftMemberTests : RaftTest
         await Write(first, "a", "1");
         var (header, process) = ((await StatusOf(first)).Header, first.ProcessId);
         using var probe = new TcpClient();
-        await Assert.ThrowsAsync<SocketException>(async () => await probe.ConnectAsync("127.0.0.1", new Uri(first.PeerAddress).Port, Cancellation));
+        await Assert.ThrowsAsync<SocketException>(
+            async () => await probe.ConnectAsync("127.0.0.1", new Uri(first.PeerAddress).Port, Cancellation));
 
         var second = group.PrepareJoiner();
         Assert.Contains($"{second.MemberName}={group.PeerUrlOf(second)}", await Add(group, first, second, "--learner"), StringComparison.Ordinal);
@@ -29,8 +30,13 @@ public sealed class RaftMemberTests : RaftTest
 
         // On a busy machine the learner can be too slow to report its progress, which kubeadm also retries.
         await Eventually.Holds(
-            "the learner is promoted", async () => !(await Tool.Etcdctl(first, Cancellation, "member", "promote", learner)).Error.Contains("in sync", StringComparison.Ordinal), Generous, Cancellation);
-        await Eventually.Holds("it votes", async () => await RaftGroup.Metric(first, "granary_raft_voters", Cancellation) == 2, Generous, Cancellation);
+            "the learner is promoted",
+            async () => !(await Tool.Etcdctl(
+                first, Cancellation, "member", "promote", learner)).Error.Contains("in sync", StringComparison.Ordinal),
+            Generous,
+            Cancellation);
+        await Eventually.Holds(
+            "it votes", async () => await RaftGroup.Metric(first, "granary_raft_voters", Cancellation) == 2, Generous, Cancellation);
         await Eventually.Holds("it knows of its promotion", async () => !(await StatusOf(second)).IsLearner, Generous, Cancellation);
         Assert.Equal(("1", "2"), (await Read(second, "a"), await Read(second, "b")));
         Assert.Equal((header.ClusterId, header.MemberId, process), ((await StatusOf(second)).Header.ClusterId, (await StatusOf(first)).Header.MemberId, first.ProcessId));
@@ -86,7 +92,11 @@ public sealed class RaftMemberTests : RaftTest
 
         await Task.WhenAll(group.Servers.Select(static server => server.Kill(Cancellation)));
         var refusal = AssertRefused(victim, "has already been bootstrapped");
-        await Eventually.Holds("it has founded again", () => Task.FromResult(Directory.Exists(Path.Combine(victim.DataDirectory, "raft"))), Generous, Cancellation);
+        await Eventually.Holds(
+            "it has founded again",
+            () => Task.FromResult(Directory.Exists(Path.Combine(victim.DataDirectory, "raft"))),
+            Generous,
+            Cancellation);
         await Task.WhenAll(group.Servers.Skip(1).Select(static server => server.StartAgain(Cancellation)));
         await refusal;
 
@@ -122,7 +132,10 @@ public sealed class RaftMemberTests : RaftTest
         await down.Kill(Cancellation);
         await Eventually.Holds(
             "the leader has noticed",
-            async () => product == Product.Etcd ? leader.Log.Contains("peer became inactive", StringComparison.Ordinal) : await RaftGroup.Metric(leader, "granary_raft_active_voters", Cancellation) == 2,
+            async () =>
+                product == Product.Etcd
+                    ? leader.Log.Contains("peer became inactive", StringComparison.Ordinal)
+                    : await RaftGroup.Metric(leader, "granary_raft_active_voters", Cancellation) == 2,
             Generous,
             Cancellation);
         await AssertFails("unhealthy cluster", leader, "member", "add", "fourth", "--peer-urls=http://127.0.0.1:1");

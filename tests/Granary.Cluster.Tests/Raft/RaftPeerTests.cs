@@ -87,6 +87,8 @@ public sealed class RaftPeerTests : RaftTest
 
         static string UrlOf(Server server) => $"http://{server.MemberName}.test:{new Uri(server.PeerAddress).Port}";
 
-        Task WriteHosts(string first) => File.WriteAllLinesAsync(hosts, servers.Select(server => $"{(server == servers[0] ? first : "127.0.0.1")} {server.MemberName}.test"), Cancellation);
+        Task WriteHosts(string first) =>
+            File.WriteAllLinesAsync(
+                hosts, servers.Select(server => $"{(server == servers[0] ? first : "127.0.0.1")} {server.MemberName}.test"), Cancellation);
     }
 }

@@ -69,7 +69,8 @@ public sealed class RaftRecoveryTests : RaftTest
         async Task Restore(Server server, string file)
         {
             var run = await Tool.Granary(
-                Cancellation, "snapshot", "restore", file, $"--data-dir={server.DataDirectory}", $"--name={server.MemberName}", $"--initial-cluster={group.InitialCluster}",
+                Cancellation, "snapshot", "restore", file, $"--data-dir={server.DataDirectory}", $"--name={server.MemberName}",
+                $"--initial-cluster={group.InitialCluster}",
                 $"--initial-advertise-peer-urls={group.PeerUrlOf(server)}");
             Assert.True(run.ExitCode == 0, run.All);
         }

@@ -130,7 +130,10 @@ public sealed class WitnessTests : RaftTest
     {
         using var http = new HttpClient();
         await Eventually.Holds(
-            $"{path} is {status}", async () => (await http.GetAsync(_monitoring + path, Cancellation)).StatusCode == status, Generous, Cancellation);
+            $"{path} is {status}",
+            async () => (await http.GetAsync(_monitoring + path, Cancellation)).StatusCode == status,
+            Generous,
+            Cancellation);
     }
 
     private sealed record Members(RaftGroup Group, Server Leader, Server Follower, Server Witness);

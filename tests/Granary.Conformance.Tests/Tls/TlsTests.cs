@@ -129,7 +129,8 @@ public sealed class TlsTests : IDisposable
                         ("stranger", "--user ann:a get a"), ("ann", "--user ann:wrong get a"), ("root", "user list"), ("ann", "user list"),
                     ])
                 {
-                    var run = await Tool.Etcdctl(address, _authority, user switch { "root" => root, "ann" => ann, _ => stranger }, Cancellation, command.Split(' '));
+                    var run = await Tool.Etcdctl(
+                        address, _authority, user switch { "root" => root, "ann" => ann, _ => stranger }, Cancellation, command.Split(' '));
                     answers.Add($"{user} {command}: {run.Output}{run.Error.Split('\n').LastOrDefault(line => line.StartsWith("Error", StringComparison.Ordinal))}");
                 }
 
@@ -154,7 +155,8 @@ public sealed class TlsTests : IDisposable
         using var channel = Channel(address, null);
         var kv = new KV.KVClient(channel);
         using var watch = new Watch.WatchClient(channel).Watch(cancellationToken: Cancellation);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Requests.Bytes("a") } }, Cancellation);
+        await watch.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Requests.Bytes("a") } }, Cancellation);
         Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         Assert.Equal("CN=first", await Shown(address));
 
@@ -297,7 +299,8 @@ public sealed class TlsTests : IDisposable
         using var channel = Channel(address, client);
         try
         {
-            await new KV.KVClient(channel).RangeAsync(Requests.Range("a"), deadline: DateTime.UtcNow.AddSeconds(10), cancellationToken: Cancellation);
+            await new KV.KVClient(channel)
+                .RangeAsync(Requests.Range("a"), deadline: DateTime.UtcNow.AddSeconds(10), cancellationToken: Cancellation);
             return true;
         }
         catch (RpcException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.Internal)

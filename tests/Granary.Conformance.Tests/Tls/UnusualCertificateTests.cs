@@ -32,7 +32,10 @@ public sealed class UnusualCertificateTests : IDisposable
             await Issue("of-foreign", "foreign"), await Issue("revoked", "old", serial: 77), await Issue("server-only", "new", extensions: "extendedKeyUsage=serverAuth"),
             await Issue("below-server-ca", "for-servers"), await Issue("below-no-signer", "no-signer"), await Issue("below-no-ca", "no-ca"),
         ];
-        await File.WriteAllTextAsync(In("trusted.pem"), await File.ReadAllTextAsync(In("old.pem"), Cancellation) + await File.ReadAllTextAsync(In("new.pem"), Cancellation), Cancellation);
+        await File.WriteAllTextAsync(
+            In("trusted.pem"),
+            await File.ReadAllTextAsync(In("old.pem"), Cancellation) + await File.ReadAllTextAsync(In("new.pem"), Cancellation),
+            Cancellation);
         await Revoke("old", 1, 77);
         foreach (var product in (Product[])[Product.Etcd, Subject.Product])
         {
@@ -51,7 +54,10 @@ public sealed class UnusualCertificateTests : IDisposable
                 await AssertLogged(server, @"rejected connection with 127\.0\.0\.1:\d+: .* not signed by a trusted CA.*subject: CN=of-foreign; issuer: CN=ca");
                 await AssertLogged(server, "serial number 4D is revoked.*subject: CN=revoked");
                 using var plain = new HttpClient();
-                Assert.Contains("HTTP request to an HTTPS server", await (await plain.GetAsync(address.Replace("https", "http", StringComparison.Ordinal), Cancellation)).Content.ReadAsStringAsync(Cancellation));
+                Assert.Contains(
+                    "HTTP request to an HTTPS server",
+                    await (await plain.GetAsync(
+                        address.Replace("https", "http", StringComparison.Ordinal), Cancellation)).Content.ReadAsStringAsync(Cancellation));
                 await AssertLogged(server, "sent plaintext to a TLS port");
                 await Request(address, "of-old", "-tls1_2", "-cipher", "AES128-SHA");
                 await AssertLogged(server, "no shared cipher");
@@ -71,7 +77,11 @@ public sealed class UnusualCertificateTests : IDisposable
         foreach (var command in (string[])["user add root --no-password", "role add root", "user grant-role root root", "auth enable", "user list"])
         {
             var run = await Tool.End(
-                Tool.Start(EtcdBinaries.Etcdctl, ["--endpoints", address, "--insecure-skip-tls-verify", "--cert", In("root.pem"), "--key", In("root.key"), .. command.Split(' ')]), Cancellation);
+                Tool.Start(
+                    EtcdBinaries.Etcdctl,
+                    ["--endpoints", address, "--insecure-skip-tls-verify", "--cert", In(
+                        "root.pem"), "--key", In("root.key"), .. command.Split(' ')]),
+                Cancellation);
             Assert.True(run.ExitCode == 0, run.All);
         }
     }
@@ -108,7 +118,11 @@ public sealed class UnusualCertificateTests : IDisposable
             Cancellation);
 
         await Revoke("intermediate", 5);
-        await Eventually.Holds("it is rejected", async () => !IsServed(await Request(address, "client", version, "-sess_in", In("session"))), Generous, Cancellation);
+        await Eventually.Holds(
+            "it is rejected",
+            async () => !IsServed(await Request(address, "client", version, "-sess_in", In("session"))),
+            Generous,
+            Cancellation);
         await AssertLogged(server, "is revoked");
     }
 
@@ -126,7 +140,8 @@ public sealed class UnusualCertificateTests : IDisposable
 
         // Until then it polls the clock, which is cheaper than handshakes.
         var issued = DateTimeOffset.UtcNow;
-        await Eventually.Holds("it has expired", () => Task.FromResult(DateTimeOffset.UtcNow > issued.AddSeconds(16)), Generous, Cancellation);
+        await Eventually.Holds(
+            "it has expired", () => Task.FromResult(DateTimeOffset.UtcNow > issued.AddSeconds(16)), Generous, Cancellation);
         var resumed = await Request(address, "client", "-sess_in", In("session"));
         Assert.Equal((true, false), (resumed.Contains("Reused,", StringComparison.Ordinal), IsServed(resumed)));
         await AssertLogged(server, "has expired");
@@ -135,7 +150,11 @@ public sealed class UnusualCertificateTests : IDisposable
     private static bool IsServed(string output) => output.Contains("etcdserver", StringComparison.Ordinal);
 
     private static Task AssertLogged(Server server, string pattern) =>
-        Eventually.Holds($"the log has {pattern}", () => Task.FromResult(System.Text.RegularExpressions.Regex.IsMatch(server.Log, pattern)), Generous, Cancellation);
+        Eventually.Holds(
+            $"the log has {pattern}",
+            () => Task.FromResult(System.Text.RegularExpressions.Regex.IsMatch(server.Log, pattern)),
+            Generous,
+            Cancellation);
 
     private Task<(Server Server, string Address)> Start(Product product, string trusted) => Secured.Start(
         product, new Authority(_directory, "server-ca"), ["--client-cert-auth", "--trusted-ca-file", In(trusted), "--client-crl-file", In("list.crl")]);
@@ -145,7 +164,8 @@ public sealed class UnusualCertificateTests : IDisposable
 
     private async Task<string> Issue(string name, string? issuer, string? subject = null, string extensions = ForClients, int? serial = null, string keyType = "ec")
     {
-        await File.WriteAllTextAsync(In("request.cnf"), $"[req]\ndistinguished_name=dn\nx509_extensions=v3\n[dn]\n[v3]\n{extensions}\n", Cancellation);
+        await File.WriteAllTextAsync(
+            In("request.cnf"), $"[req]\ndistinguished_name=dn\nx509_extensions=v3\n[dn]\n[v3]\n{extensions}\n", Cancellation);
         await OpenSsl(
         [
             "req", "-x509", "-config", In("request.cnf"), "-nodes", "-days", "2", "-multivalue-rdn", "-subj", subject ?? $"/CN={name}",
@@ -163,8 +183,12 @@ public sealed class UnusualCertificateTests : IDisposable
 
     private async Task Revoke(string issuer, params int[] serials)
     {
-        await File.WriteAllLinesAsync(In("index"), serials.Select(static serial => $"R\t491231000000Z\t200101000000Z\t{serial:X2}\tunknown\t/CN=revoked{serial}"), Cancellation);
-        await File.WriteAllTextAsync(In("ca.cnf"), $"[ca]\ndefault_ca=d\n[d]\ndatabase={In("index")}\ndefault_md=sha256\ndefault_crl_days=2\n", Cancellation);
+        await File.WriteAllLinesAsync(
+            In("index"),
+            serials.Select(static serial => $"R\t491231000000Z\t200101000000Z\t{serial:X2}\tunknown\t/CN=revoked{serial}"),
+            Cancellation);
+        await File.WriteAllTextAsync(
+            In("ca.cnf"), $"[ca]\ndefault_ca=d\n[d]\ndatabase={In("index")}\ndefault_md=sha256\ndefault_crl_days=2\n", Cancellation);
         await OpenSsl(["ca", "-gencrl", "-config", In("ca.cnf"), "-cert", In($"{issuer}.pem"), "-keyfile", In($"{issuer}.key"), "-out", In("next.pem")]);
         File.Move(In("next.pem"), In("list.crl"), overwrite: true);
     }

@@ -189,7 +189,8 @@ public sealed class JwtTests : IDisposable
 
     private static async Task<string> Token(Server server, string user)
     {
-        var answer = await Calls.Invoke(server, new AuthenticateRequest { Name = user, Password = user == "ann" ? "a" : user }, Cancellation);
+        var answer = await Calls.Invoke(
+            server, new AuthenticateRequest { Name = user, Password = user == "ann" ? "a" : user }, Cancellation);
         return Assert.IsType<AuthenticateResponse>(answer.Message).Token;
     }
 

@@ -84,7 +84,8 @@ internal sealed class TwoSilos : IAsyncDisposable
         return silos;
     }
 
-    public static Task WaitUntil(string what, Func<bool> condition) => Eventually.Holds(what, () => Task.FromResult(condition()), Timeout, Cancellation);
+    public static Task WaitUntil(string what, Func<bool> condition) =>
+        Eventually.Holds(what, () => Task.FromResult(condition()), Timeout, Cancellation);
 
     /// <summary>Puts a key from the follower.</summary>
     public Task<PutResponse> Put(string key, CancellationToken cancellationToken) => Put(key, lease: 0, cancellationToken);

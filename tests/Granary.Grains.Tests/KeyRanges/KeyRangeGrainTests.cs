@@ -101,7 +101,8 @@ public sealed class KeyRangeGrainTests
         var first = silos.Put("a", Cancellation);
         await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
 
-        var sameKey = silos.Range.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a"), PrevKv = true }, Caller.Server, Cancellation).AsTask();
+        var sameKey = silos.Range.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a"), PrevKv = true }, Caller.Server, Cancellation)
+            .AsTask();
         await TwoSilos.WaitUntil("the leader has both calls", () => calls.Value == 2);
         var otherKey = silos.Put("b", Cancellation);
         await TwoSilos.WaitUntil("a second batch is in flight", () => silos.Log.Appends == 2);

@@ -26,7 +26,8 @@ public sealed class WriteQueueTests
                         _ = Task.Run(TakeAll, Cancellation);
                     }
 
-                    await ((Task)write.Completion).WaitAsync(TimeSpan.FromSeconds(60), Cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    await ((Task)write.Completion).WaitAsync(TimeSpan.FromSeconds(60), Cancellation)
+                        .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                     Assert.True(write.Completion.IsFaulted, "a write is left");
                 }
             },

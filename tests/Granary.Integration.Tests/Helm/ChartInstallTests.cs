@@ -49,7 +49,10 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await release.Etcdctl([.. root, "del", "color"]);
         await Eventually.Holds(
             "the backup has the deletion",
-            async () => (await Tool.Granary(Cancellation, "backup", "changes", backup, "--deletions", "--key-file", backupKey)).Output.Contains("color", StringComparison.Ordinal),
+            async () =>
+                (await Tool.Granary(
+                    Cancellation, "backup", "changes", backup, "--deletions", "--key-file",
+                    backupKey)).Output.Contains("color", StringComparison.Ordinal),
             Generous,
             Cancellation);
         Assert.NotEqual(0, (await Tool.Granary(Cancellation, "backup", "verify", backup)).ExitCode);
@@ -91,7 +94,8 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         Assert.Equal(["granary-0", "granary-1", "granary-2", "granary-3"], members.Keys);
 
         await release.Etcdctl(FirstMember, "member", "remove", members["granary-3"]);
-        await release.Kubelet.RunUntil("the removed member exits", () => Task.FromResult(release.Kubelet.Pods[3].ExitCode is not null), Cancellation);
+        await release.Kubelet.RunUntil(
+            "the removed member exits", () => Task.FromResult(release.Kubelet.Pods[3].ExitCode is not null), Cancellation);
         await release.Apply(Values, "replicas=3", "raft.confirmReplicas=3");
         Assert.Equal(["granary-0", "granary-1", "granary-2"], (await StartedMembers(release, FirstMember)).Keys);
 
@@ -105,7 +109,8 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await AddMember(lost.Name);
         Directory.Delete(release.Node.Volume($"data-{lost.Name}"), recursive: true);
         await release.Kubectl("delete", "pod", lost.Name, "--wait=false");
-        await release.Kubelet.RunUntil("its new pod is ready", () => Task.FromResult(release.Kubelet.Pods is [_, _, _, _, { Status.IsReady: true }]), Cancellation);
+        await release.Kubelet.RunUntil(
+            "its new pod is ready", () => Task.FromResult(release.Kubelet.Pods is [_, _, _, _, { Status.IsReady: true }]), Cancellation);
         Assert.NotEqual(members[lost.Name], (await StartedMembers(release, FirstMember))[lost.Name]);
 
         Task AddMember(string name) => Eventually.Holds(
@@ -191,14 +196,20 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await release.Etcdctl("--endpoints=localhost:2379", "put", "color", "blue");
         Assert.True(File.Exists(Path.Combine(release.Node.Volume("data-granary-0"), AwkwardText)));
         var pod = release.Kubelet.Pods.Single();
-        Assert.Equal(AwkwardText, (await Container.Resolve(pod.Manifest, pod.Address, store.Kubernetes, release.Node, Cancellation)).Variables["TEXT"]);
+        Assert.Equal(
+            AwkwardText,
+            (await Container.Resolve(pod.Manifest, pod.Address, store.Kubernetes, release.Node, Cancellation)).Variables["TEXT"]);
         Assert.Equal($"{AwkwardText} 1.10", await release.Kubectl("get", "pod/granary-0", "--output=jsonpath={.metadata.annotations.text} {.metadata.labels.version}"));
 
-        var monitor = (await store.Kubernetes.Get("/apis/monitoring.coreos.com/v1/namespaces/single/servicemonitors/granary", Cancellation))["spec"]!;
+        var monitor = (await store.Kubernetes.Get(
+            "/apis/monitoring.coreos.com/v1/namespaces/single/servicemonitors/granary", Cancellation))["spec"]!;
         var selector = string.Join(',', monitor["selector"]!["matchLabels"]!.AsObject().Select(static label => $"{label.Key}={label.Value}"));
         var endpoint = monitor["endpoints"]![0]!;
         var port = await release.Kubectl("get", "services", $"--selector={selector}", $$"""--output=jsonpath={.items[*].spec.ports[?(@.name=="{{endpoint["port"]}}")].port}""");
-        Assert.Contains("etcd_server_has_leader 1", (await release.Node.Run(["curl", $"http://{pod.Address}:{port}{endpoint["path"]}"], Cancellation)).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "etcd_server_has_leader 1",
+            (await release.Node.Run(["curl", $"http://{pod.Address}:{port}{endpoint["path"]}"], Cancellation)).Output,
+            StringComparison.Ordinal);
         await release.Kubectl("wait", "poddisruptionbudget/granary", "--for=jsonpath={.status.currentHealthy}=1", "--timeout=120s");
     }
 
@@ -243,7 +254,8 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await using var release = await Release.Prepare(store.Kubernetes, "lost");
         var kubelet = release.Kubelet;
         await release.Apply(Values);
-        await kubelet.RunUntil("the Jobs have finished", () => Task.FromResult(kubelet.Jobs.All(static job => job.ExitCode == 0)), Cancellation);
+        await kubelet.RunUntil(
+            "the Jobs have finished", () => Task.FromResult(kubelet.Jobs.All(static job => job.ExitCode == 0)), Cancellation);
 
         await LoseVolumes();
         await kubelet.RunUntil(
@@ -259,7 +271,8 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         // The manual's steps to start from scratch.
         Assert.Equal("", (await release.TryApply(Values, "raft.initialClusterState=new")).Error);
         await LoseVolumes();
-        await kubelet.RunUntil("a cluster forms", () => Task.FromResult(kubelet.Pods.Skip(4).Any(static pod => pod.Status.IsReady)), Cancellation);
+        await kubelet.RunUntil(
+            "a cluster forms", () => Task.FromResult(kubelet.Pods.Skip(4).Any(static pod => pod.Status.IsReady)), Cancellation);
 
         static bool IsWaiting(Kubelet.Pod pod) => pod.Log.Contains("the members in --initial-cluster", StringComparison.Ordinal);
 

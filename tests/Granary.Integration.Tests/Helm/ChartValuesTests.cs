@@ -72,7 +72,8 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("v1.27.0-eks-1", 1, true)]
     public async Task Read_replicas_need_Kubernetes_1_27(string version, int count, bool isAccepted)
     {
-        var run = await Chart.Run(["template", "store", $"--kube-version={version}", $"--set=readReplicas.count={count}"], Image, Cancellation);
+        var run = await Chart.Run(
+            ["template", "store", $"--kube-version={version}", $"--set=readReplicas.count={count}"], Image, Cancellation);
         Assert.Equal((isAccepted, !isAccepted), (run.ExitCode == 0, run.Error.Contains("needs Kubernetes 1.27", StringComparison.Ordinal)));
     }
 

@@ -98,11 +98,13 @@ internal sealed class Release : IAsyncDisposable
         string[] command = ["uninstall", "granary", $"--kubeconfig={_kubernetes.ConfigurationFile}", $"--namespace={_namespace}"];
         var helm = await Tool.End(Tool.Start(await Chart.Program.Value, command), Cancellation);
         Assert.True(helm.ExitCode == 0, helm.All);
-        await Kubelet.RunUntil("the members exit", () => Task.FromResult(Kubelet.Pods.All(static pod => pod.ExitCode is not null)), Cancellation);
+        await Kubelet.RunUntil(
+            "the members exit", () => Task.FromResult(Kubelet.Pods.All(static pod => pod.ExitCode is not null)), Cancellation);
     }
 
     /// <summary>Runs etcdctl on the node.</summary>
-    public Task<Tool> TryEtcdctl(params string[] arguments) => Node.Run([EtcdBinaries.Etcdctl, "--dial-timeout=20s", "--command-timeout=60s", .. arguments], Cancellation);
+    public Task<Tool> TryEtcdctl(params string[] arguments) =>
+        Node.Run([EtcdBinaries.Etcdctl, "--dial-timeout=20s", "--command-timeout=60s", .. arguments], Cancellation);
 
     /// <summary>Like <see cref="TryEtcdctl"/>, but requires success and returns the output.</summary>
     public async Task<string> Etcdctl(params string[] arguments)
@@ -112,7 +114,8 @@ internal sealed class Release : IAsyncDisposable
         return run.Output.Trim();
     }
 
-    public Task<string> Kubectl(params string[] arguments) => _kubernetes.Kubectl(Cancellation, [$"--namespace={_namespace}", .. arguments]);
+    public Task<string> Kubectl(params string[] arguments) =>
+        _kubernetes.Kubectl(Cancellation, [$"--namespace={_namespace}", .. arguments]);
 
     public async ValueTask DisposeAsync()
     {

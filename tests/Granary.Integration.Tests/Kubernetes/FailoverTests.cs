@@ -18,7 +18,8 @@ public sealed class FailoverTests : IntegrationTest
     public async Task Nothing_that_was_created_is_lost_or_missed_by_a_watch_when_leaders_are_killed(ClusterEngine engine)
     {
         await using var silos = await MemberGroup.Start(Product.Granary, engine, 3, Cancellation);
-        await using var kubernetes = await ControlPlane.Start([$"--etcd-servers={string.Join(',', silos.Servers.Select(static silo => silo.Address))}"], Cancellation);
+        await using var kubernetes = await ControlPlane.Start(
+            [$"--etcd-servers={string.Join(',', silos.Servers.Select(static silo => silo.Address))}"], Cancellation);
         await using var watch = await ObjectWatch.Start(kubernetes, Path, Cancellation);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var created = new ConcurrentQueue<string>();
@@ -39,7 +40,11 @@ public sealed class FailoverTests : IntegrationTest
 
         var there = (await kubernetes.Names(Path, pageSize: 500, Cancellation)).ToHashSet();
         Assert.Empty(created.Except(there));
-        await Eventually.Holds("the watch has told of all", () => Task.FromResult(there.IsSubsetOf(watch.Events.Select(static told => told.Name))), Generous, Cancellation);
+        await Eventually.Holds(
+            "the watch has told of all",
+            () => Task.FromResult(there.IsSubsetOf(watch.Events.Select(static told => told.Name))),
+            Generous,
+            Cancellation);
         Assert.Equal(watch.Events.Distinct(), watch.Events);
 
         Task MoreAreCreated()
@@ -67,7 +72,8 @@ public sealed class FailoverTests : IntegrationTest
 
         async Task<bool> TryCreate(string name)
         {
-            using var answer = await kubernetes.Http.PostAsJsonAsync(Path, new { apiVersion = "v1", kind = "ConfigMap", metadata = new { name } }, Cancellation);
+            using var answer = await kubernetes.Http.PostAsJsonAsync(
+                Path, new { apiVersion = "v1", kind = "ConfigMap", metadata = new { name } }, Cancellation);
             return answer.IsSuccessStatusCode || answer.StatusCode == HttpStatusCode.Conflict;
         }
     }

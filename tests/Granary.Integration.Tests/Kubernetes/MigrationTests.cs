@@ -13,7 +13,8 @@ public sealed class MigrationTests : IntegrationTest
             {
                 await before.Kubectl(Cancellation, "create", "configmap", "settings", "--from-literal=color=blue");
                 await before.Kubectl(Cancellation, "create", "deployment", "web", "--image=web", "--replicas=2");
-                await Eventually.Holds("its pods are there", async () => await before.Count(Cancellation, "pods") == 2, Generous, Cancellation);
+                await Eventually.Holds(
+                    "its pods are there", async () => await before.Count(Cancellation, "pods") == 2, Generous, Cancellation);
             }
 
             var import = await Tool.Granary(Cancellation, "import", "--from", etcd.Address, "--data-dir", granary.DataDirectory);

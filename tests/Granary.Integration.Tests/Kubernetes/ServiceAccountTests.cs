@@ -50,15 +50,18 @@ public sealed class ServiceAccountTests : IntegrationTest
         Task<string> Token(string space, string account, params string[] flags) =>
             kubernetes.Kubectl(Cancellation, ["create", "token", account, $"--namespace={space}", .. flags]);
 
-        async Task<string> Put(string token) => (await Tool.Etcdctl(server, Cancellation, $"--user=oidc-token:{token}", "put", "app/a", "1")).All;
+        async Task<string> Put(string token) =>
+            (await Tool.Etcdctl(server, Cancellation, $"--user=oidc-token:{token}", "put", "app/a", "1")).All;
 
         async Task<string> WhoAmI(string token) =>
-            (await Tool.End(Tool.StartGranary("whoami", $"--endpoints={server.Endpoint}", "--token-file=/dev/stdin"), Cancellation, token)).All;
+            (await Tool.End(
+                Tool.StartGranary("whoami", $"--endpoints={server.Endpoint}", "--token-file=/dev/stdin"), Cancellation, token)).All;
     }
 
     private static async Task AssertLogs(string flag, string reason)
     {
         await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=memory", flag);
-        await Eventually.Holds(reason, () => Task.FromResult(server.Log.Contains(reason, StringComparison.Ordinal)), Generous, Cancellation);
+        await Eventually.Holds(
+            reason, () => Task.FromResult(server.Log.Contains(reason, StringComparison.Ordinal)), Generous, Cancellation);
     }
 }

@@ -21,7 +21,8 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
             """);
         await Kubectl("create", "namespace", "shop");
         await Kubectl("create", "deployment", "web", "--namespace=shop", "--image=web", "--replicas=30");
-        await Eventually.Holds("all pods have a node", async () => await Count("pods", "--field-selector=spec.nodeName=node") == 30, Generous, Cancellation);
+        await Eventually.Holds(
+            "all pods have a node", async () => await Count("pods", "--field-selector=spec.nodeName=node") == 30, Generous, Cancellation);
 
         await Kubectl("delete", "deployment", "web", "--namespace=shop");
         await Eventually.Holds("what the deployment made is gone", async () => await Count("replicasets") == 0, Generous, Cancellation);
@@ -54,7 +55,10 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
         Assert.Equal(names, await Kubernetes.Names(JobsPath, pageSize: 15, Cancellation));
         await Eventually.Holds(
             "Kubernetes has had the store compacted",
-            async () => (await store.Etcdctl(Cancellation, "get", "/registry/", "--rev=1")).Error.Contains("required revision has been compacted", StringComparison.Ordinal),
+            async () =>
+                (await store.Etcdctl(
+                    Cancellation, "get", "/registry/",
+                    "--rev=1")).Error.Contains("required revision has been compacted", StringComparison.Ordinal),
             Generous,
             Cancellation);
     }
@@ -66,11 +70,16 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
         {
             await Create($$$$"""{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "{{{{name}}}}", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}""");
             await Kubectl("apply", $"--namespace={name}", "--warnings-as-errors", "--filename", Path.Combine(Repository.Root, "silo-config", "kubernetes", $"{name}.yaml"));
-            await Eventually.Holds("its pods are admitted", async () => await Kubernetes.Count(Cancellation, "pods", $"--namespace={name}") == 3, Generous, Cancellation);
+            await Eventually.Holds(
+                "its pods are admitted",
+                async () => await Kubernetes.Count(Cancellation, "pods", $"--namespace={name}") == 3,
+                Generous,
+                Cancellation);
         }
     }
 
-    private Task<int> Count(string kind, params string[] arguments) => Kubernetes.Count(Cancellation, [kind, "--namespace=shop", .. arguments]);
+    private Task<int> Count(string kind, params string[] arguments) =>
+        Kubernetes.Count(Cancellation, [kind, "--namespace=shop", .. arguments]);
 
     private Task Create(string objects) => Kubernetes.Create(objects, Cancellation);
 

@@ -17,7 +17,11 @@ public sealed class PatroniTests : IntegrationTest
         await two.Becomes("replica", 1, Cancellation);
         Assert.Matches(@"\| one .* Leader .*\n\| two .* Replica .*\n.*\none$", await guide.Check(two, Cancellation));
         await one.Execute("CREATE TABLE orders AS SELECT 1 AS number", Cancellation);
-        await Eventually.Holds("the standby has the table", async () => await two.Execute("SELECT count(*) FROM pg_tables WHERE tablename = 'orders'", Cancellation) is 1L, Generous, Cancellation);
+        await Eventually.Holds(
+            "the standby has the table",
+            async () => await two.Execute("SELECT count(*) FROM pg_tables WHERE tablename = 'orders'", Cancellation) is 1L,
+            Generous,
+            Cancellation);
 
         // Patroni then rewrites its leased key, or the primary's position, through the new leader.
         await (await silos.AwaitLeader(Generous, Cancellation)).Kill(Cancellation);
@@ -27,7 +31,11 @@ public sealed class PatroniTests : IntegrationTest
         await Eventually.Holds("the primary tells of itself again", async () => await Status(survivor) != before, Generous, Cancellation);
         Assert.Equal((("primary", 1), ("replica", 1)), (await one.State(Cancellation), await two.State(Cancellation)));
 
-        await Eventually.Holds("the standby has both orders", async () => await two.Execute("SELECT count(*) FROM orders", Cancellation) is 2L, Generous, Cancellation);
+        await Eventually.Holds(
+            "the standby has both orders",
+            async () => await two.Execute("SELECT count(*) FROM orders", Cancellation) is 2L,
+            Generous,
+            Cancellation);
         await one.Kill(Cancellation);
         await two.Becomes("primary", 2, Cancellation);
         await two.Execute("INSERT INTO orders VALUES (3)", Cancellation);

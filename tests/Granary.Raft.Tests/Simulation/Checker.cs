@@ -106,7 +106,8 @@ internal sealed class Checker(VoterSet founders)
     /// <param name="member">The member that served a linearizable read.</param>
     /// <param name="required">The last index that was acknowledged before the read started.</param>
     /// <param name="seen">The index that the read saw.</param>
-    public void Read(ulong member, RaftIndex required, RaftIndex seen) => Locked(() => Require(seen >= required, StaleRead, $"member {member} read at index {seen} after {required} was acknowledged"));
+    public void Read(ulong member, RaftIndex required, RaftIndex seen) =>
+        Locked(() => Require(seen >= required, StaleRead, $"member {member} read at index {seen} after {required} was acknowledged"));
 
     /// <summary>Compares a log that has just replayed its journal with everything that its member has flushed.</summary>
     public void Recovered(ulong member, RaftLog log) => Locked(() =>

@@ -43,7 +43,12 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 
     public async Task Start()
     {
-        var options = new RaftOptions(Id, cluster.Times) { MaxBatchBytes = cluster.MaxBatchBytes, Clock = Clock, HasLowElectionPriority = IsWitness };
+        var options = new RaftOptions(Id, cluster.Times)
+        {
+            MaxBatchBytes = cluster.MaxBatchBytes,
+            Clock = Clock,
+            HasLowElectionPriority = IsWitness,
+        };
         Published = new PublishedIndex(Log);
         Node = await RaftNode.Start(Log, options, this, this, NullLogger.Instance, Crashed);
         _running = Task.WhenAll(Task.Run(Apply), Task.Run(Lead));

@@ -265,7 +265,11 @@ public sealed class CommitLogTests : IDisposable
         Assert.Equal(EtcdError.NoSpace, (await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1)))).Error);
         Assert.True(_replica.HasBulkDeletions);
         await log.Compact(5, Caller.Server);
-        await Eventually.Holds("all have left the store", () => Task.FromResult(!_replica.HasBulkDeletions), TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
+        await Eventually.Holds(
+            "all have left the store",
+            () => Task.FromResult(!_replica.HasBulkDeletions),
+            TimeSpan.FromSeconds(60),
+            TestContext.Current.CancellationToken);
     }
 
     [Fact]
@@ -489,7 +493,8 @@ public sealed class CommitLogTests : IDisposable
             evaluation.Put(new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i}"), Value = ByteString.CopyFrom(new byte[valueBytes]) });
         }
 
-        return new CommitBatch(evaluation, new RecordIndex(view.State.AppliedIndex), new TermNumber(_replica.State.Term), [new RangeId(1)], []);
+        return new CommitBatch(
+            evaluation, new RecordIndex(view.State.AppliedIndex), new TermNumber(_replica.State.Term), [new RangeId(1)], []);
     }
 
     /// <summary>Deletes all keys, as a large deletion.</summary>
@@ -498,6 +503,7 @@ public sealed class CommitLogTests : IDisposable
         using var view = _replica.View();
         var evaluation = new BatchEvaluation(view, listedDeletions: 0);
         evaluation.DeleteRange(new DeleteRangeRequest { Key = KeyRange.All.Start, RangeEnd = KeyRange.All.End }, TestContext.Current.CancellationToken);
-        return new CommitBatch(evaluation, new RecordIndex(view.State.AppliedIndex), new TermNumber(_replica.State.Term), [new RangeId(1)], []);
+        return new CommitBatch(
+            evaluation, new RecordIndex(view.State.AppliedIndex), new TermNumber(_replica.State.Term), [new RangeId(1)], []);
     }
 }

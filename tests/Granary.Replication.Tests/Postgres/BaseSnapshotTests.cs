@@ -30,7 +30,8 @@ public sealed class BaseSnapshotTests : IDisposable
         await using var server = Server.NotStarted(
             Product.Granary, "--engine=postgres", $"--postgres={postgres.ConnectionString()}", "--postgres-snapshot-bytes=500000");
         await server.StartAgain(Cancellation);
-        using var database = PostgresStart.Open(new PostgresOptions { ConnectionString = postgres.ConnectionString() }, NullLogger.Instance, Cancellation);
+        using var database = PostgresStart.Open(
+            new PostgresOptions { ConnectionString = postgres.ConnectionString() }, NullLogger.Instance, Cancellation);
         await PutUntil(async () => await Scalar("SELECT coalesce(max(index), 0) FROM granary.snapshot") > 0);
         var before = SeededFromNewest();
 

@@ -34,7 +34,9 @@ public sealed class AuditTests : IDisposable
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Cancellation);
         await auth.UserAddAsync(new AuthUserAddRequest { Name = "ann", Password = Password }, cancellationToken: Cancellation);
         await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
-        await Assert.ThrowsAsync<RpcException>(async () => await auth.AuthenticateAsync(new AuthenticateRequest { Name = "ann", Password = Value }, cancellationToken: Cancellation));
+        await Assert.ThrowsAsync<RpcException>(
+            async () =>
+                await auth.AuthenticateAsync(new AuthenticateRequest { Name = "ann", Password = Value }, cancellationToken: Cancellation));
         var root = await LogIn("root");
         var ann = await LogIn("ann");
 
@@ -49,12 +51,16 @@ public sealed class AuditTests : IDisposable
             },
             root,
             cancellationToken: Cancellation);
-        await Assert.ThrowsAsync<RpcException>(async () => await kv.RangeAsync(new RangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") }, ann, cancellationToken: Cancellation));
+        await Assert.ThrowsAsync<RpcException>(
+            async () =>
+                await kv.RangeAsync(new RangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") }, ann, cancellationToken: Cancellation));
         await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(Put("k"), cancellationToken: Cancellation));
-        await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(Put("k"), new Metadata { { "token", "forged.1" } }, cancellationToken: Cancellation));
+        await Assert.ThrowsAsync<RpcException>(
+            async () => await kv.PutAsync(Put("k"), new Metadata { { "token", "forged.1" } }, cancellationToken: Cancellation));
         using (var watch = new Watch.WatchClient(server.Channel).Watch(ann, cancellationToken: Cancellation))
         {
-            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } }, Cancellation);
+            await watch.RequestStream.WriteAsync(
+                new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } }, Cancellation);
             Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
             Assert.True(watch.ResponseStream.Current.Canceled);
         }
@@ -81,7 +87,8 @@ public sealed class AuditTests : IDisposable
 
         async Task<Metadata> LogIn(string user) => new()
         {
-            { "token", (await auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = Password }, cancellationToken: Cancellation)).Token },
+            { "token", (await auth.AuthenticateAsync(
+                new AuthenticateRequest { Name = user, Password = Password }, cancellationToken: Cancellation)).Token },
         };
     }
 
@@ -108,7 +115,8 @@ public sealed class AuditTests : IDisposable
                 }
             },
             Cancellation)).ToList();
-        await Eventually.Holds("a thousand writes are acknowledged", () => Task.FromResult(acknowledged.Count > 1000), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "a thousand writes are acknowledged", () => Task.FromResult(acknowledged.Count > 1000), TimeSpan.FromSeconds(60), Cancellation);
         await server.Kill(Cancellation);
         await Task.WhenAll(writers);
 

@@ -34,7 +34,8 @@ public sealed class ExposureTests
         }
 
         await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
-        await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation);
+        await new KV.KVClient(server.Channel)
+            .PutAsync(new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation);
         await server.Stop(Cancellation);
         var files = Directory.EnumerateFileSystemEntries(server.DataDirectory, "*", SearchOption.AllDirectories).Append(server.DataDirectory).ToList();
         Assert.True(files.Count > 5, string.Join('\n', files));

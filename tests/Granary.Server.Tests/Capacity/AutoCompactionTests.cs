@@ -69,7 +69,10 @@ public sealed class AutoCompactionTests
         new(server.Replica, server.Services.GetRequiredService<ILeadership>(), server.Services.GetRequiredService<IGrainFactory>(), options, clock, NullLogger<AutoCompaction>.Instance);
 
     private static Task Compacted(InProcessServer server, long revision) => Eventually.Holds(
-        $"it is compacted to {revision}", () => Task.FromResult(server.Replica.State.CompactedRevision == revision), Generous, Cancellation);
+        $"it is compacted to {revision}",
+        () => Task.FromResult(server.Replica.State.CompactedRevision == revision),
+        Generous,
+        Cancellation);
 
     /// <summary>A fake clock that detects when the service starts its next wait.</summary>
     private sealed class CountedTime : FakeTimeProvider

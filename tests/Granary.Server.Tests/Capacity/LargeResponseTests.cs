@@ -101,7 +101,8 @@ public sealed class LargeResponseTests
     [Fact]
     public async Task A_write_that_times_out_waiting_for_response_memory_writes_nothing()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
+        await using var server = await TestSupport.Server.Start(
+            Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
         await Fill(server);
         var kv = new KV.KVClient(server.Channel);
         var written = new PutRequest { Key = ByteString.CopyFromUtf8("written") };
@@ -110,49 +111,64 @@ public sealed class LargeResponseTests
         using (await TakeTheBudget(server))
         {
             var soon = DateTime.UtcNow.AddMilliseconds(300);
-            var writes = new[] { kv.TxnAsync(txn, deadline: soon, cancellationToken: Cancellation).ResponseAsync, (Task)kv.DeleteRangeAsync(delete, deadline: soon, cancellationToken: Cancellation).ResponseAsync };
+            var writes = new[]
+            {
+                kv.TxnAsync(txn, deadline: soon, cancellationToken: Cancellation).ResponseAsync,
+                (Task)kv.DeleteRangeAsync(delete, deadline: soon, cancellationToken: Cancellation).ResponseAsync,
+            };
             foreach (var write in writes)
             {
                 Assert.Equal(StatusCode.DeadlineExceeded, (await Assert.ThrowsAsync<RpcException>(() => write)).StatusCode);
             }
 
-            await Eventually.Holds("no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Cancellation);
+            await Eventually.Holds(
+                "no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Cancellation);
             Assert.Equal(0, (await kv.RangeAsync(new RangeRequest { Key = written.Key }, cancellationToken: Cancellation)).Count);
-            Assert.Equal(Values, (await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = ByteString.CopyFromUtf8("l"), CountOnly = true }, cancellationToken: Cancellation)).Count);
+            Assert.Equal(
+                Values,
+                (await kv.RangeAsync(
+                    new RangeRequest { Key = Key(0), RangeEnd = ByteString.CopyFromUtf8("l"), CountOnly = true },
+                    cancellationToken: Cancellation)).Count);
         }
 
         var answer = await kv.TxnAsync(txn, cancellationToken: Cancellation);
         Assert.Equal(Values + 1, answer.Responses[1].ResponseRange.Count);
         var deleted = await kv.DeleteRangeAsync(delete, cancellationToken: Cancellation);
         Assert.Equal((Values + 1, answer.Header.Revision + 1), (deleted.PrevKvs.Count, deleted.Header.Revision));
-        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Cancellation);
+        await Eventually.Holds(
+            "all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Cancellation);
     }
 
     [Fact]
     public async Task A_response_that_times_out_waiting_for_memory_reserves_none()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
+        await using var server = await TestSupport.Server.Start(
+            Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
         await Fill(server);
         var kv = new KV.KVClient(server.Channel);
 
         using (await TakeTheBudget(server))
         {
             var late = await Assert.ThrowsAsync<RpcException>(
-                async () => await kv.RangeAsync(Everything, deadline: DateTime.UtcNow.AddMilliseconds(300), cancellationToken: Cancellation));
+                async () =>
+                    await kv.RangeAsync(Everything, deadline: DateTime.UtcNow.AddMilliseconds(300), cancellationToken: Cancellation));
             Assert.Equal(StatusCode.DeadlineExceeded, late.StatusCode);
-            await Eventually.Holds("no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Cancellation);
+            await Eventually.Holds(
+                "no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Cancellation);
             Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(0) }, cancellationToken: Cancellation)).Count);
         }
 
         // The slow client has disconnected.
         Assert.Equal(Values, (await kv.RangeAsync(Everything, cancellationToken: Cancellation)).Count);
-        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Cancellation);
+        await Eventually.Holds(
+            "all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Cancellation);
     }
 
     [Fact]
     public async Task A_client_that_does_not_read_is_disconnected_when_others_wait()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
+        await using var server = await TestSupport.Server.Start(
+            Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
         await Fill(server);
         using (await TakeTheBudget(server))
         {
@@ -175,7 +191,8 @@ public sealed class LargeResponseTests
         };
         request.Content.Headers.ContentType = new("application/grpc");
         var answer = await slow.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
-        await Eventually.Holds("the budget is taken", async () => await Metric(server, "granary_answers_memory_bytes") > 0, Extended, Cancellation);
+        await Eventually.Holds(
+            "the budget is taken", async () => await Metric(server, "granary_answers_memory_bytes") > 0, Extended, Cancellation);
         return new Unread(slow, answer);
     }
 
@@ -183,7 +200,8 @@ public sealed class LargeResponseTests
         where T : class => MustBeBounded(async server =>
         {
             using var channel = Channels.To(server.Address);
-            return (await channel.CreateCallInvoker().AsyncUnaryCall(method, null, new CallOptions(cancellationToken: Cancellation), request)).Bytes;
+            return (await channel.CreateCallInvoker().AsyncUnaryCall(
+                method, null, new CallOptions(cancellationToken: Cancellation), request)).Bytes;
         });
 
     private static async Task MustBeBounded(Func<TestSupport.Server, Task<long>> call)
@@ -199,7 +217,8 @@ public sealed class LargeResponseTests
         while (!large.IsCompleted)
         {
             var begun = Stopwatch.GetTimestamp();
-            Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(0), KeysOnly = true }, cancellationToken: Cancellation)).Count);
+            Assert.Equal(
+                1, (await kv.RangeAsync(new RangeRequest { Key = Key(0), KeysOnly = true }, cancellationToken: Cancellation)).Count);
             small.Add(Stopwatch.GetElapsedTime(begun));
         }
 
@@ -211,7 +230,10 @@ public sealed class LargeResponseTests
         Assert.True(peak < idle + Budget + Begun, $"peak {peak >> 20} MiB, idle {idle >> 20} MiB");
         Assert.True(small.Order().ElementAt(small.Count / 2) < took / 2, $"half of the small answers took more than half of {took}");
         await Eventually.Holds(
-            "the memory is given back", () => Task.FromResult(ServerMemory.Resident(server) < idle + (128 << 20)), TimeSpan.FromSeconds(60), Cancellation);
+            "the memory is given back",
+            () => Task.FromResult(ServerMemory.Resident(server) < idle + (128 << 20)),
+            TimeSpan.FromSeconds(60),
+            Cancellation);
     }
 
     private static async Task Fill(TestSupport.Server server)
@@ -220,12 +242,14 @@ public sealed class LargeResponseTests
         for (var i = 0; i < Values; i++)
         {
             Random.Shared.NextBytes(value);
-            await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Key(i), Value = ByteString.CopyFrom(value) }, cancellationToken: Cancellation);
+            await new KV.KVClient(server.Channel)
+                .PutAsync(new PutRequest { Key = Key(i), Value = ByteString.CopyFrom(value) }, cancellationToken: Cancellation);
         }
     }
 
     private static async Task<long> Metric(TestSupport.Server server, string name) => long.Parse(
-        (await PlainHttp.Get(server.Address + "/metrics", Cancellation)).Split('\n').Single(line => line.StartsWith(name, StringComparison.Ordinal)).Split(' ')[^1],
+        (await PlainHttp.Get(server.Address + "/metrics", Cancellation)).Split('\n')
+            .Single(line => line.StartsWith(name, StringComparison.Ordinal)).Split(' ')[^1],
         System.Globalization.CultureInfo.InvariantCulture);
 
     private static Method<T, Size> Method<T>(string service, string name, T _)

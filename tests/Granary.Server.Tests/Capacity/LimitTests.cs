@@ -53,12 +53,18 @@ public sealed class LimitTests
     public async Task Concurrent_writes_to_changing_ranges_fill_a_quota_exactly()
     {
         await using var server = await InProcessServer.Start(
-            Cancellation, options => options with { InitialRangeSplits = ["q/2", "q/4", "q/6"], Balancing = new() { ChurnInterval = TimeSpan.FromMilliseconds(2) } });
+            Cancellation,
+            options => options with
+            {
+                InitialRangeSplits = ["q/2", "q/4", "q/6"],
+                Balancing = new() { ChurnInterval = TimeSpan.FromMilliseconds(2) },
+            });
         using var client = new GranaryClient(server.Address);
         for (var max = 5; max <= 100; max += 5)
         {
             await client.Administration.Keyspace.SetQuotaAsync("q/", maxKeys: max, cancellationToken: Cancellation);
-            var puts = Enumerable.Range(0, 32).Select(i => client.PutAsync($"q/{i % 8}/{max}/{i}", "v", cancellationToken: Cancellation)).ToArray();
+            var puts = Enumerable.Range(0, 32).Select(i => client.PutAsync($"q/{i % 8}/{max}/{i}", "v", cancellationToken: Cancellation))
+                .ToArray();
             await Task.WhenAny(Task.WhenAll(puts));
             Assert.Equal(5, puts.Count(put => put.IsCompletedSuccessfully));
         }
@@ -70,13 +76,21 @@ public sealed class LimitTests
         await using var server = await InProcessServer.Start(Cancellation, options => options with { BcryptCost = 4 });
         using var root = await Tenants.Enable(server, "a/");
         using var ann = Tenants.LogIn(server, "ann");
-        var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, await Tenants.Headers(server, "ann"), cancellationToken: Cancellation);
-        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<GranaryException>(() => ann.Administration.Keyspace.SetRateLimitAsync("ann", 1, Cancellation))).StatusCode);
-        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<GranaryException>(() => ann.Administration.Keyspace.SplitRangeAsync("m", Cancellation))).StatusCode);
+        var lease = await new Lease.LeaseClient(server.Channel)
+            .LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, await Tenants.Headers(server, "ann"), cancellationToken: Cancellation);
+        Assert.Equal(
+            StatusCode.PermissionDenied,
+            (await Assert.ThrowsAsync<GranaryException>(
+                () => ann.Administration.Keyspace.SetRateLimitAsync("ann", 1, Cancellation))).StatusCode);
+        Assert.Equal(
+            StatusCode.PermissionDenied,
+            (await Assert.ThrowsAsync<GranaryException>(() => ann.Administration.Keyspace.SplitRangeAsync("m", Cancellation))).StatusCode);
         await root.Administration.Keyspace.SetRateLimitAsync("ann", 1, Cancellation);
 
         var headers = await Tenants.Headers(server, "ann");
-        var flood = Enumerable.Range(0, 200).Select(_ => server.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a/1") }, headers, cancellationToken: Cancellation).ResponseAsync);
+        var flood = Enumerable.Range(0, 200).Select(
+            _ => server.Kv.RangeAsync(
+                new RangeRequest { Key = ByteString.CopyFromUtf8("a/1") }, headers, cancellationToken: Cancellation).ResponseAsync);
         Assert.Equal("etcdserver: too many requests", (await Assert.ThrowsAsync<RpcException>(() => Task.WhenAll(flood))).Status.Detail);
         for (var i = 0; i < 20; i++)
         {

@@ -21,21 +21,25 @@ public sealed class QuotaTests
     [InlineData(Engine.Embedded)]
     public async Task A_full_store_raises_the_alarm_frees_space_and_resumes_when_it_is_disarmed(object engine)
     {
-        await using var server = await InProcessServer.Start(Cancellation, options => options with { Engine = (Engine)engine, QuotaBackendBytes = QuotaBytes });
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { Engine = (Engine)engine, QuotaBackendBytes = QuotaBytes });
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
         await Fill(server);
         var alarm = Assert.Single((await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Cancellation)).Alarms);
         Assert.Equal((server.Replica.State.MemberId, AlarmType.Nospace), (alarm.MemberID, alarm.Alarm));
 
         // Freeing space does not by itself clear the alarm.
-        await server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key(""), RangeEnd = ByteString.CopyFrom(0) }, cancellationToken: Cancellation);
-        await server.Kv.CompactAsync(new CompactionRequest { Revision = server.Replica.State.Revision, Physical = true }, cancellationToken: Cancellation);
+        await server.Kv.DeleteRangeAsync(
+            new DeleteRangeRequest { Key = Key(""), RangeEnd = ByteString.CopyFrom(0) }, cancellationToken: Cancellation);
+        await server.Kv.CompactAsync(
+            new CompactionRequest { Revision = server.Replica.State.Revision, Physical = true }, cancellationToken: Cancellation);
         await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Cancellation);
         Assert.True(server.Replica.Store.SizeBytes < QuotaBytes, $"{server.Replica.Store.SizeBytes} bytes are left");
         await MustBeFull(server);
 
         await maintenance.AlarmAsync(
-            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = AlarmType.Nospace }, cancellationToken: Cancellation);
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = AlarmType.Nospace },
+            cancellationToken: Cancellation);
         await server.Kv.PutAsync(new PutRequest { Key = Key("again") }, cancellationToken: Cancellation);
     }
 
@@ -49,7 +53,8 @@ public sealed class QuotaTests
             await Fill(server);
         }
 
-        await using (var server = await InProcessServer.Start(Cancellation, options => Embedded(options) with { QuotaBackendBytes = 1 << 30 }))
+        await using (var server = await InProcessServer.Start(
+            Cancellation, options => Embedded(options) with { QuotaBackendBytes = 1 << 30 }))
         {
             await MustBeFull(server);
         }
@@ -71,7 +76,8 @@ public sealed class QuotaTests
             var revision = (await server.Kv.PutAsync(Large(i * 7 % Keys), cancellationToken: Cancellation)).Header.Revision;
             if (i >= Keys && i % KeysPerRound == KeysPerRound - 1)
             {
-                await server.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Cancellation);
+                await server.Kv.CompactAsync(
+                    new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Cancellation);
                 var status = await maintenance.StatusAsync(new StatusRequest(), cancellationToken: Cancellation);
                 Assert.InRange(status.DbSizeInUse, LiveBytes, 1.001 * LiveBytes);
                 Assert.InRange(status.DbSize, LiveBytes, LiveBytes + (30 << 20));
@@ -117,7 +123,8 @@ public sealed class QuotaTests
     {
         var read = ServerSettings.Read(new Dictionary<string, string> { ["quota-backend-bytes"] = flag }, configFile: null,
             new Dictionary<string, string>(), Assert.Fail);
-        await using var server = await InProcessServer.Start(Cancellation, options => options with { QuotaBackendBytes = read.QuotaBackendBytes });
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { QuotaBackendBytes = read.QuotaBackendBytes });
         for (var i = 0; i < 10; i++)
         {
             await server.Kv.PutAsync(Large(i), cancellationToken: Cancellation);
@@ -145,7 +152,8 @@ public sealed class QuotaTests
 
     private static async Task MustBeFull(InProcessServer server)
     {
-        var error = await Assert.ThrowsAsync<RpcException>(async () => await server.Kv.PutAsync(new PutRequest { Key = Key("one more") }, cancellationToken: Cancellation));
+        var error = await Assert.ThrowsAsync<RpcException>(
+            async () => await server.Kv.PutAsync(new PutRequest { Key = Key("one more") }, cancellationToken: Cancellation));
         Assert.Equal(EtcdError.NoSpace.Text, error.Status.Detail);
     }
 

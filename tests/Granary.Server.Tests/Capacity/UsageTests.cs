@@ -24,7 +24,8 @@ public sealed class UsageTests
 
         await client.DeleteAsync("/gone/1", cancellationToken: Cancellation);
         using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("/b/y/1") } }, Cancellation);
+        await watch.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("/b/y/1") } }, Cancellation);
         await watch.ResponseStream.MoveNext(Cancellation);
 
         string[] top = ["/a/ 2 20 2022 0", "/gone/ 0 0 10 0", "/b/ 1 7 0 1"];
@@ -71,7 +72,8 @@ public sealed class UsageTests
                 Assert.Equal((1, 9), (own.Total.Keys, own.Total.LiveBytes));
                 Assert.All(own.HotKeys, key => Assert.Equal("a/mine/1", key.Key.ToStringUtf8()));
                 Assert.Equal("ann", Assert.Single(own.Users).Name);
-                return await root.Administration.Keyspace.GetUsageAsync(cancellationToken: Cancellation) is { HotKeys.Count: 2, Users.Count: 2, Addresses: [{ Name: "127.0.0.1" }] };
+                return await root.Administration.Keyspace.GetUsageAsync(cancellationToken: Cancellation)
+                    is { HotKeys.Count: 2, Users.Count: 2, Addresses: [{ Name: "127.0.0.1" }] };
             },
             TimeSpan.FromMinutes(1),
             Cancellation);
@@ -104,23 +106,30 @@ public sealed class UsageTests
         {
             for (var i = 0; i < 1000; i++)
             {
-                await client.PutAsync($"/big/{i}", System.Security.Cryptography.RandomNumberGenerator.GetBytes(100_000), cancellationToken: Cancellation);
+                await client.PutAsync(
+                    $"/big/{i}", System.Security.Cryptography.RandomNumberGenerator.GetBytes(100_000), cancellationToken: Cancellation);
             }
         });
         Assert.Contains("space exceeded", full.Message, StringComparison.Ordinal);
-        await Eventually.Holds("the log names the prefix", () => Task.FromResult(server.Log.Contains("\"/big/\" (about ", StringComparison.Ordinal)), TimeSpan.FromMinutes(1), Cancellation);
+        await Eventually.Holds(
+            "the log names the prefix",
+            () => Task.FromResult(server.Log.Contains("\"/big/\" (about ", StringComparison.Ordinal)),
+            TimeSpan.FromMinutes(1),
+            Cancellation);
     }
 
     private static async Task<InProcessServer> Start()
     {
         var server = await InProcessServer.Start(Cancellation, options => options with { BcryptCost = 4 });
-        await Eventually.Holds("the store is scanned", () => Task.FromResult(server.Replica.Sizes.IsComplete), TimeSpan.FromMinutes(1), Cancellation);
+        await Eventually.Holds(
+            "the store is scanned", () => Task.FromResult(server.Replica.Sizes.IsComplete), TimeSpan.FromMinutes(1), Cancellation);
         return server;
     }
 
     private static async Task<string[]> Rows(GranaryClient client, string prefix)
     {
-        var usage = await client.Administration.Keyspace.GetUsageAsync(new UsageRequest { Prefix = ByteString.CopyFromUtf8(prefix) }, Cancellation);
+        var usage = await client.Administration.Keyspace.GetUsageAsync(
+            new UsageRequest { Prefix = ByteString.CopyFromUtf8(prefix) }, Cancellation);
         Assert.All(usage.Prefixes, row => Assert.False(row.LiveEstimated || row.HistoryEstimated));
         return [.. usage.Prefixes.Select(row => $"{row.Prefix.ToStringUtf8()} {row.Keys} {row.LiveBytes} {row.HistoryBytes} {row.Watchers}")];
     }

@@ -72,7 +72,8 @@ public sealed class AdminCommandTests : IAsyncLifetime
         await client.PutAsync("\0", "1", cancellationToken: Cancellation);
         await client.PutAsync("a", "1", cancellationToken: Cancellation);
         await client.Administration.Keyspace.SplitRangeAsync("\0", Cancellation);
-        Assert.Equal([0, 2], (await client.Administration.Keyspace.ListRangesAsync(Cancellation)).Ranges.Select(static range => range.Keys));
+        Assert.Equal(
+            [0, 2], (await client.Administration.Keyspace.ListRangesAsync(Cancellation)).Ranges.Select(static range => range.Keys));
     }
 
     private static void Expect(int exitCode, string text, Tool run) =>
@@ -80,5 +81,7 @@ public sealed class AdminCommandTests : IAsyncLifetime
 
     // With two endpoints, for which the password must be read only once.
     private Task<Tool> Run(string line, string input = "", params (string, string)[] variables) => Tool.End(
-        Tool.StartGranary([("ETCDCTL_ENDPOINTS", $"{_server.Address},{_server.Address}"), .. variables], line.Split(' ')), Cancellation, input);
+        Tool.StartGranary([("ETCDCTL_ENDPOINTS", $"{_server.Address},{_server.Address}"), .. variables], line.Split(' ')),
+        Cancellation,
+        input);
 }

@@ -121,7 +121,8 @@ public sealed class CommandTests : IDisposable
         var (exitCode, output) = await Run(["--data-dir", server.DataDirectory]);
         Assert.Equal(1, exitCode);
         Assert.Contains("in use by another process", Assert.Single(output.Trim().Split('\n')), StringComparison.Ordinal);
-        await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
+        await new KV.KVClient(server.Channel)
+            .PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
     }
 
     [Fact]
@@ -181,7 +182,8 @@ public sealed class CommandTests : IDisposable
                 }
             }
         }).ToList();
-        await Eventually.Holds("some are acknowledged", () => Task.FromResult(Volatile.Read(ref acknowledged) > 500), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "some are acknowledged", () => Task.FromResult(Volatile.Read(ref acknowledged) > 500), TimeSpan.FromSeconds(60), Cancellation);
         await Terminate(first);
         await Task.WhenAll(writers);
 
@@ -208,7 +210,10 @@ public sealed class CommandTests : IDisposable
             var garbage = new byte[random.Next(1, 4000)];
             random.NextBytes(garbage);
             using var client = new TcpClient();
-            await client.ConnectAsync(IPAddress.Loopback, int.Parse(server.Endpoint.Split(':')[1], System.Globalization.CultureInfo.InvariantCulture), Cancellation);
+            await client.ConnectAsync(
+                IPAddress.Loopback,
+                int.Parse(server.Endpoint.Split(':')[1], System.Globalization.CultureInfo.InvariantCulture),
+                Cancellation);
             try
             {
                 await client.GetStream().WriteAsync(i % 2 == 0 ? garbage : [.. preface, .. garbage], Cancellation);

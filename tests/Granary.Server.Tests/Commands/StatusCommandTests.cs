@@ -25,10 +25,12 @@ public sealed class StatusCommandTests
         using var json = JsonDocument.Parse(status.Output);
         Assert.True(json.RootElement.GetProperty("healthy").GetBoolean());
         Assert.Equal(1, json.RootElement.GetProperty("revision").GetInt64());
-        Assert.Contains(" healthy ", (await Tool.Granary(Cancellation, "status", "--endpoint", server.Endpoint)).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            " healthy ", (await Tool.Granary(Cancellation, "status", "--endpoint", server.Endpoint)).Output, StringComparison.Ordinal);
 
         await new Maintenance.MaintenanceClient(server.Channel).AlarmAsync(
-            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 1, Alarm = AlarmType.Nospace }, cancellationToken: Cancellation);
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 1, Alarm = AlarmType.Nospace },
+            cancellationToken: Cancellation);
         status = await Tool.Granary(Cancellation, "status", "--endpoint", server.Endpoint);
         Assert.Equal(1, status.ExitCode);
         Assert.Contains("NOSPACE", status.Output, StringComparison.Ordinal);
@@ -56,7 +58,8 @@ public sealed class StatusCommandTests
         Assert.Equal(ProductVersion.Granary, lines[1].GetProperty("granaryVersion").GetString());
 
         // The flag wins, and then etcdctl's user is not sent: this server would reject a login.
-        status = await Tool.End(Tool.StartGranary([.. environment, ("ETCDCTL_USER", "ann:secret")], ["status", "--endpoints", server.Address]), Cancellation);
+        status = await Tool.End(
+            Tool.StartGranary([.. environment, ("ETCDCTL_USER", "ann:secret")], ["status", "--endpoints", server.Address]), Cancellation);
         Assert.True(status.ExitCode == 0, status.All);
         Assert.Matches($"Granary version.* {ProductVersion.Granary}", status.Output);
     }
@@ -70,7 +73,8 @@ public sealed class StatusCommandTests
             var log = "";
             while (!log.Contains("ready to serve", StringComparison.Ordinal))
             {
-                log += (await process.StandardError.ReadLineAsync(Cancellation).AsTask().WaitAsync(Generous, Cancellation) ?? throw new InvalidOperationException(log)) + "\n";
+                log += (await process.StandardError.ReadLineAsync(Cancellation).AsTask().WaitAsync(
+                    Generous, Cancellation) ?? throw new InvalidOperationException(log)) + "\n";
             }
 
             var address = log.Split("serving client requests on ")[1].Split('\n')[0];
@@ -122,7 +126,8 @@ public sealed class StatusCommandTests
             Assert.Contains("READY=1", await Told(), StringComparison.Ordinal);
             using var http = new HttpClient();
             Assert.Equal(HttpStatusCode.OK, (await http.GetAsync(address + "/health", Cancellation)).StatusCode);
-            using var service = Process.GetProcessById(int.Parse((await process.StandardOutput.ReadLineAsync(Cancellation))!, CultureInfo.InvariantCulture));
+            using var service = Process.GetProcessById(
+                int.Parse((await process.StandardOutput.ReadLineAsync(Cancellation))!, CultureInfo.InvariantCulture));
             Signals.Send(service, Signals.Terminate);
             Assert.Contains("STOPPING=1", await Told(), StringComparison.Ordinal);
             await process.WaitForExitAsync(Cancellation).WaitAsync(Generous, Cancellation);
@@ -144,7 +149,8 @@ public sealed class StatusCommandTests
         async Task<string> Told()
         {
             var message = new byte[4096];
-            return Encoding.UTF8.GetString(message, 0, await notify.ReceiveAsync(message, Cancellation).AsTask().WaitAsync(Generous, Cancellation));
+            return Encoding.UTF8.GetString(
+                message, 0, await notify.ReceiveAsync(message, Cancellation).AsTask().WaitAsync(Generous, Cancellation));
         }
     }
 }

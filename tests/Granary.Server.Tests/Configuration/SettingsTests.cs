@@ -79,8 +79,9 @@ public sealed partial class SettingsTests : IDisposable
     [Fact]
     public async Task The_reference_states_how_each_flag_is_handled()
     {
-        var page = (await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "reference", "flags.md"), Cancellation)).Split("## etcd's flags");
-        foreach (var own in Flags.Effective.Where(static flag => flag.IsLocal))
+        var page = (await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "reference", "flags.md"), Cancellation))
+            .Split("## etcd's flags");
+        foreach (var own in Flags.Effective.Where(static flag => flag.IsOwn))
         {
             Assert.Contains($"`--{own.Name}`", page[0], StringComparison.Ordinal);
         }
@@ -91,7 +92,7 @@ public sealed partial class SettingsTests : IDisposable
             .SelectMany(cells => ReferredFlag().Matches(cells[1]).Select(match => (Name: match.Groups[1].Value, Fate: cells[2].Trim())))
             .ToList();
         var actual = OfThePrograms.Select(name => (name, "supported"))
-            .Concat(Flags.Effective.Where(flag => !flag.IsLocal).Select(flag => (flag.Name, "supported")))
+            .Concat(Flags.Effective.Where(flag => !flag.IsOwn).Select(flag => (flag.Name, "supported")))
             .Concat(EtcdFlags.All.Select(flag => (flag.Name, flag.Error is null ? "ignored" : "refused")));
         Assert.Equal(actual.Order(), reference.Order());
     }

@@ -24,7 +24,11 @@ public sealed class ConnectionLimitTests
         await Put(server);
         var silent = await Task.WhenAll(Enumerable.Range(0, 10 * Most).Select(_ => Connect(server)));
         var bound = server.Services.GetRequiredService<ConnectionLimit>();
-        await Eventually.Holds("no more are left than there may be", () => Task.FromResult(bound.Refused >= 9 * Most && bound.Open <= Most), Generous, Cancellation);
+        await Eventually.Holds(
+            "no more are left than there may be",
+            () => Task.FromResult(bound.Refused >= 9 * Most && bound.Open <= Most),
+            Generous,
+            Cancellation);
 
         await Put(server);
         using var another = Channels.To(server.Address);

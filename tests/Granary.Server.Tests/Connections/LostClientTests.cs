@@ -58,7 +58,8 @@ public sealed class LostClientTests
         await socket.SendAsync(Hello, Cancellation);
         Assert.True(await socket.ReceiveAsync(new byte[1024], Cancellation).AsTask().WaitAsync(Deadline, Cancellation) > 0);
         var (local, remote) = (((IPEndPoint)socket.LocalEndPoint!).Port, ((IPEndPoint)socket.RemoteEndPoint!).Port);
-        var connections = (await File.ReadAllLinesAsync("/proc/net/tcp", Cancellation)).Skip(1).Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries));
+        var connections = (await File.ReadAllLinesAsync("/proc/net/tcp", Cancellation)).Skip(1)
+            .Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries));
 
         // The server's end is the one whose remote port is ours.
         var own = connections.Single(fields => PortOf(fields[1]) == remote && PortOf(fields[2]) == local);

@@ -26,7 +26,9 @@ public sealed class OverloadTests
     {
         await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory");
         var kv = new KV.KVClient(server.Channel);
-        await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("big"), Value = ByteString.CopyFrom(new byte[1 << 20]) }, cancellationToken: Cancellation);
+        await kv.PutAsync(
+            new PutRequest { Key = ByteString.CopyFromUtf8("big"), Value = ByteString.CopyFrom(new byte[1 << 20]) },
+            cancellationToken: Cancellation);
         await WellBehaved(kv);
         var normal = await WellBehaved(kv);
         var before = ServerMemory.Resident(server);
@@ -113,7 +115,8 @@ public sealed class OverloadTests
     private static async Task Oversized(KV.KVClient kv)
     {
         var error = await Assert.ThrowsAsync<RpcException>(async () => await kv.PutAsync(
-            new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[3 << 20]) }, cancellationToken: Cancellation));
+            new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[3 << 20]) },
+            cancellationToken: Cancellation));
         Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);
     }
 
@@ -129,7 +132,9 @@ public sealed class OverloadTests
     {
         using var client = await Connect(server);
         await client.GetStream().WriteAsync(
-            Encoding.ASCII.GetBytes($"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 20\r\nConnection: close\r\n\r\n{{\"key\":[[[[[[[[[[[[[["), Cancellation);
+            Encoding.ASCII.GetBytes(
+                $"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 20\r\nConnection: close\r\n\r\n{{\"key\":[[[[[[[[[[[[[["),
+            Cancellation);
         var answer = await new StreamReader(client.GetStream()).ReadLineAsync(Cancellation);
         Assert.Equal("HTTP/1.1 400 Bad Request", answer);
     }
@@ -137,7 +142,8 @@ public sealed class OverloadTests
     private static async Task LeftInTheMiddle(TestSupport.Server server)
     {
         using var client = await Connect(server);
-        await client.GetStream().WriteAsync("POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n{\"key\":\"AAAA"u8.ToArray(), Cancellation);
+        await client.GetStream()
+            .WriteAsync("POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n{\"key\":\"AAAA"u8.ToArray(), Cancellation);
     }
 
     /// <summary>Opens a connection that sends nothing, an unfinished HTTP request, or the HTTP/2 preface.</summary>
@@ -163,6 +169,7 @@ public sealed class OverloadTests
     }
 
     private static async Task<string> Health(TestSupport.Server server) =>
-        (await new Grpc.Health.V1.Health.HealthClient(server.Channel).CheckAsync(new Grpc.Health.V1.HealthCheckRequest(), cancellationToken: Cancellation))
+        (await new Grpc.Health.V1.Health.HealthClient(server.Channel).CheckAsync(
+            new Grpc.Health.V1.HealthCheckRequest(), cancellationToken: Cancellation))
             .Status.ToString().ToUpperInvariant();
 }

@@ -25,7 +25,8 @@ public sealed class InProcessClientTests
         Assert.Equal((1, 2, 3), (await counter.Next(), await counter.Next(), await counter.Next()));
         Assert.Equal("3", (await outside.GetAsync("visits", Cancellation))!.Value.ToString());
 
-        var update = await FirstAsync(host.Services.GetRequiredService<IGranaryClient>().WatchAsync("visits", new WatchOptions { StartRevision = 2 }, Cancellation));
+        var update = await FirstAsync(
+            host.Services.GetRequiredService<IGranaryClient>().WatchAsync("visits", new WatchOptions { StartRevision = 2 }, Cancellation));
         Assert.Equal("1", update.Events[0].KeyValue.Value.ToString());
     }
 
@@ -71,7 +72,8 @@ public sealed class InProcessClientTests
             flags.Select(static flag => flag[2..].Split('=', 2)).ToDictionary(static flag => flag[0], static flag => flag[1]),
             static silo => silo.Services.AddHostedService<Failing>(),
             Cancellation);
-        Assert.Equal("the service Failing has failed: it was to be expected", await host.Failed.WaitAsync(TimeSpan.FromSeconds(60), Cancellation));
+        Assert.Equal(
+            "the service Failing has failed: it was to be expected", await host.Failed.WaitAsync(TimeSpan.FromSeconds(60), Cancellation));
     }
 
     [Fact]
@@ -105,7 +107,8 @@ public sealed class InProcessClientTests
         await client.Administration.AddRoleAsync("app", Cancellation);
         await client.Administration.AddUserAsync("ann", "anns", Cancellation);
         await client.Administration.GrantRoleAsync("ann", "app", Cancellation);
-        await client.Administration.GrantPermissionAsync("app", new Permission(KeyRange.Prefix("app/"), PermissionKind.ReadWrite), Cancellation);
+        await client.Administration.GrantPermissionAsync(
+            "app", new Permission(KeyRange.Prefix("app/"), PermissionKind.ReadWrite), Cancellation);
         await client.Administration.EnableAuthenticationAsync(Cancellation);
         await client.PutAsync("anything", "goes", cancellationToken: Cancellation);
 
@@ -113,7 +116,8 @@ public sealed class InProcessClientTests
         await ann.PutAsync("app/a", "1", cancellationToken: Cancellation);
         var refused = await Assert.ThrowsAsync<GranaryException>(() => ann.PutAsync("anything", "2", cancellationToken: Cancellation));
         Assert.Equal((StatusCode.PermissionDenied, "etcdserver: permission denied", false), (refused.StatusCode, refused.Message, refused.MayHaveHappened));
-        refused = await Assert.ThrowsAsync<GranaryException>(async () => await FirstAsync(ann.WatchAsync("anything", cancellationToken: Cancellation)));
+        refused = await Assert.ThrowsAsync<GranaryException>(
+            async () => await FirstAsync(ann.WatchAsync("anything", cancellationToken: Cancellation)));
         Assert.Equal(StatusCode.PermissionDenied, refused.StatusCode);
 
         using var stranger = As(host, "nobody");
@@ -163,7 +167,8 @@ public sealed class InProcessClientTests
         var watching = Task.Run(
             async () =>
             {
-                await foreach (var response in direct.Watch(new Protos.WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("key") }, Cancellation))
+                await foreach (var response in direct.Watch(
+                    new Protos.WatchCreateRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("key") }, Cancellation))
                 {
                     begun.TrySetResult();
                 }
@@ -175,7 +180,8 @@ public sealed class InProcessClientTests
 
         // A later call fails immediately, and is not retried.
         await Assert.ThrowsAsync<ObjectDisposedException>(() => client.GetAsync("key", Cancellation));
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => FirstAsync(client.WatchAsync("key", cancellationToken: Cancellation)).WaitAsync(Generous, Cancellation));
+        await Assert.ThrowsAsync<ObjectDisposedException>(
+            () => FirstAsync(client.WatchAsync("key", cancellationToken: Cancellation)).WaitAsync(Generous, Cancellation));
         await host.DisposeAsync();
     }
 

@@ -57,16 +57,19 @@ public sealed class TestServerTests
         time.Advance(TimeSpan.FromMinutes(1));
         await server.WaitForExpiredLeasesAsync(Cancellation);
         Assert.Null(await server.Client.GetAsync("worker", Cancellation));
-        await Eventually.Holds("the holder is notified", () => Task.FromResult(lease.Lost.IsCancellationRequested), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "the holder is notified", () => Task.FromResult(lease.Lost.IsCancellationRequested), TimeSpan.FromSeconds(60), Cancellation);
     }
 
     [Fact]
     public async Task A_server_with_an_open_watch_stops_while_the_clock_of_the_application_is_frozen()
     {
         var frozen = new FakeTimeProvider(DateTimeOffset.UtcNow);
-        var server = await GranaryTestServer.StartAsync(new() { ConfigureSilo = silo => silo.Services.AddSingleton<TimeProvider>(frozen) }, Cancellation);
+        var server = await GranaryTestServer.StartAsync(
+            new() { ConfigureSilo = silo => silo.Services.AddSingleton<TimeProvider>(frozen) }, Cancellation);
         using var http = new HttpClient();
-        using var watch = await http.GetAsync(new Uri($"{server.Endpoint}/kv/key?watch"), HttpCompletionOption.ResponseHeadersRead, Cancellation);
+        using var watch = await http.GetAsync(
+            new Uri($"{server.Endpoint}/kv/key?watch"), HttpCompletionOption.ResponseHeadersRead, Cancellation);
         watch.EnsureSuccessStatusCode();
 
         await server.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(60), Cancellation);
@@ -76,12 +79,15 @@ public sealed class TestServerTests
     [Fact]
     public async Task Settings_and_grains_are_added_and_a_wrong_setting_is_named()
     {
-        await using var server = await GranaryTestServer.StartAsync(new() { Settings = { ["max-txn-ops"] = "1" }, ConfigureSilo = static silo => silo.AddGranaryClient() }, Cancellation);
+        await using var server = await GranaryTestServer.StartAsync(
+            new() { Settings = { ["max-txn-ops"] = "1" }, ConfigureSilo = static silo => silo.AddGranaryClient() }, Cancellation);
         Assert.Equal(1, await server.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("count").Next());
-        var rejected = await Assert.ThrowsAsync<GranaryException>(() => server.Client.Txn().Then(Op.Put("a", ""), Op.Put("b", "")).CommitAsync(Cancellation));
+        var rejected = await Assert.ThrowsAsync<GranaryException>(
+            () => server.Client.Txn().Then(Op.Put("a", ""), Op.Put("b", "")).CommitAsync(Cancellation));
         Assert.Equal("etcdserver: too many operations in txn request", rejected.Message);
 
-        var wrong = await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(new() { Settings = { ["max-txn-op"] = "1" } }, Cancellation));
+        var wrong = await Assert.ThrowsAsync<InvalidOperationException>(
+            () => GranaryTestServer.StartAsync(new() { Settings = { ["max-txn-op"] = "1" } }, Cancellation));
         Assert.Contains("max-txn-ops", wrong.Message, StringComparison.Ordinal);
     }
 
@@ -102,7 +108,10 @@ public sealed class TestServerTests
         Assert.Null(await client.GetAsync("key", Cancellation));
         Assert.Equal(host.ClientUrls, host.HttpUrls);
         using var http = new HttpClient();
-        Assert.Contains("etcd_server_has_leader", await http.GetStringAsync(new Uri($"{Assert.Single(host.MetricsUrls.Except(host.HttpUrls))}/metrics"), Cancellation), StringComparison.Ordinal);
+        Assert.Contains(
+            "etcd_server_has_leader",
+            await http.GetStringAsync(new Uri($"{Assert.Single(host.MetricsUrls.Except(host.HttpUrls))}/metrics"), Cancellation),
+            StringComparison.Ordinal);
         Assert.Null(host.OrleansGateway);
     }
 }

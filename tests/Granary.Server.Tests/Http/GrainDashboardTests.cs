@@ -82,7 +82,8 @@ public sealed class GrainDashboardTests
         await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "roots" }, cancellationToken: Cancellation);
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Cancellation);
         await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
-        var token = (await auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "roots" }, cancellationToken: Cancellation)).Token;
+        var token = (await auth.AuthenticateAsync(
+            new AuthenticateRequest { Name = "root", Password = "roots" }, cancellationToken: Cancellation)).Token;
         using var request = new HttpRequestMessage(HttpMethod.Post, $"{server.Address}/console/grains/session");
         request.Headers.TryAddWithoutValidation("Authorization", token);
         request.Headers.Add("Origin", $"{scheme}://{server.Channel.Target}");

@@ -50,7 +50,8 @@ public sealed class HttpTests
     public async Task Health_and_metrics_have_a_port_of_their_own_if_wanted_and_nothing_else_is_there()
     {
         var monitoring = $"http://127.0.0.1:{LoopbackPorts.Take()}";
-        await using var server = await InProcessServer.Start(Cancellation, options => options with { ListenMetricsUrls = [ListenUrl.Parse(monitoring)] });
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { ListenMetricsUrls = [ListenUrl.Parse(monitoring)] });
         foreach (var path in (string[])["/health", "/livez", "/readyz", "/metrics"])
         {
             using var response = await Http.GetAsync(monitoring + path, Cancellation);
@@ -60,7 +61,9 @@ public sealed class HttpTests
         Assert.Equal(HttpStatusCode.NotFound, (await Http.PostAsync(monitoring + "/v3/kv/range", null, Cancellation)).StatusCode);
         Assert.Equal(HttpStatusCode.NotFound, (await Http.GetAsync(monitoring + "/version", Cancellation)).StatusCode);
         using var channel = Channels.To(monitoring);
-        await Assert.ThrowsAsync<RpcException>(async () => await new KV.KVClient(channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation));
+        await Assert.ThrowsAsync<RpcException>(
+            async () => await new KV.KVClient(channel)
+                .PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation));
     }
 
     [Fact]
@@ -68,7 +71,8 @@ public sealed class HttpTests
     {
         var monitoring = $"http://127.0.0.1:{LoopbackPorts.Take()}";
         await using var server = await InProcessServer.Start(
-            Cancellation, options => options with { ListenMetricsUrls = [ListenUrl.Parse(monitoring)], EnableMetrics = false, EnableDebugVars = false });
+            Cancellation,
+            options => options with { ListenMetricsUrls = [ListenUrl.Parse(monitoring)], EnableMetrics = false, EnableDebugVars = false });
         foreach (var path in (string[])["/metrics", "/debug/vars"])
         {
             Assert.Equal(HttpStatusCode.NotFound, (await Http.GetAsync($"http://{server.Channel.Target}{path}", Cancellation)).StatusCode);
@@ -82,7 +86,8 @@ public sealed class HttpTests
     public async Task Http_can_be_moved_to_a_port_of_its_own()
     {
         var http = $"http://127.0.0.1:{LoopbackPorts.Take()}";
-        await using var server = await InProcessServer.Start(Cancellation, options => options with { ListenClientHttpUrls = [ListenUrl.Parse(http)] });
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { ListenClientHttpUrls = [ListenUrl.Parse(http)] });
         await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
         Assert.Equal(HttpStatusCode.OK, (await Http.GetAsync(http + "/version", Cancellation)).StatusCode);
         Assert.Equal(HttpStatusCode.NotFound, (await Http.GetAsync($"http://{server.Channel.Target}/version", Cancellation)).StatusCode);
@@ -91,7 +96,8 @@ public sealed class HttpTests
     [Fact]
     public async Task Only_hosts_on_the_whitelist_are_served()
     {
-        await using var server = await InProcessServer.Start(Cancellation, options => options with { HostWhitelist = ["good.example", "127.0.0.1"] });
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { HostWhitelist = ["good.example", "127.0.0.1"] });
         Assert.Equal(HttpStatusCode.MisdirectedRequest, (await Get("evil.example")).StatusCode);
         Assert.Equal(HttpStatusCode.OK, (await Get("GOOD.example:1234")).StatusCode);
         await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
@@ -107,7 +113,8 @@ public sealed class HttpTests
     [Fact]
     public async Task Only_pages_of_allowed_origins_may_read_responses()
     {
-        await using var server = await InProcessServer.Start(Cancellation, options => options with { CorsOrigins = ["http://good.example"] });
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { CorsOrigins = ["http://good.example"] });
         Assert.Equal("http://good.example", await AllowedTo("http://good.example"));
         Assert.Null(await AllowedTo("http://evil.example"));
 
@@ -171,11 +178,14 @@ public sealed class HttpTests
                 using var answer = await Http.SendAsync(request, Cancellation);
                 Assert.Equal((own, site, isTaken ? HttpStatusCode.OK : HttpStatusCode.Forbidden), (own, site, answer.StatusCode));
                 Assert.Equal(!isTaken, (await answer.Content.ReadAsStringAsync(Cancellation)).Contains("--cors", StringComparison.Ordinal));
-                Assert.Equal(isTaken ? 1 : 0, (await server.Kv.RangeAsync(new RangeRequest { Key = key }, cancellationToken: Cancellation)).Count);
+                Assert.Equal(
+                    isTaken ? 1 : 0, (await server.Kv.RangeAsync(new RangeRequest { Key = key }, cancellationToken: Cancellation)).Count);
 
-                var connecting = await Record.ExceptionAsync(() => socket.ConnectAsync(new Uri($"ws://{server.Channel.Target}/v3/watch"), Cancellation));
+                var connecting = await Record.ExceptionAsync(
+                    () => socket.ConnectAsync(new Uri($"ws://{server.Channel.Target}/v3/watch"), Cancellation));
                 Assert.Equal(isTaken, connecting is null);
-                var calling = await Record.ExceptionAsync(async () => await server.Kv.PutAsync(new PutRequest { Key = key }, metadata, cancellationToken: Cancellation));
+                var calling = await Record.ExceptionAsync(
+                    async () => await server.Kv.PutAsync(new PutRequest { Key = key }, metadata, cancellationToken: Cancellation));
                 Assert.Equal(isTaken ? null : StatusCode.PermissionDenied, (calling as RpcException)?.StatusCode);
                 foreach (var path in (string[])["/health", "/version", "/metrics"])
                 {
@@ -190,16 +200,21 @@ public sealed class HttpTests
     [Fact]
     public async Task A_connection_without_complete_headers_is_closed()
     {
-        await using var server = await InProcessServer.Start(Cancellation, options => options with { RequestHeadersTimeout = TimeSpan.FromMilliseconds(500) });
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { RequestHeadersTimeout = TimeSpan.FromMilliseconds(500) });
         foreach (var beginning in (string[])["", "P", "PR", "GET /health HTTP/1.1\r\nHost: x\r\n"])
         {
             using var client = new TcpClient();
-            await client.ConnectAsync(IPAddress.Loopback, int.Parse(server.Channel.Target.Split(':')[1], System.Globalization.CultureInfo.InvariantCulture), Cancellation);
+            await client.ConnectAsync(
+                IPAddress.Loopback,
+                int.Parse(server.Channel.Target.Split(':')[1], System.Globalization.CultureInfo.InvariantCulture),
+                Cancellation);
             await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(beginning), Cancellation);
             var left = new byte[1000];
             try
             {
-                while (await client.GetStream().ReadAsync(left, Cancellation).AsTask().WaitAsync(TimeSpan.FromSeconds(60), Cancellation) > 0)
+                while (await client.GetStream().ReadAsync(left, Cancellation).AsTask()
+                    .WaitAsync(TimeSpan.FromSeconds(60), Cancellation) > 0)
                 {
                 }
             }
@@ -225,7 +240,11 @@ public sealed class HttpTests
             using var response = await leaving.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
             Assert.Equal(1, counters["granary.watch.streams"]);
             response.Dispose();
-            await Eventually.Holds("its watcher is freed", () => Task.FromResult(counters["granary.watch.streams"] == 0), TimeSpan.FromSeconds(60), Cancellation);
+            await Eventually.Holds(
+                "its watcher is freed",
+                () => Task.FromResult(counters["granary.watch.streams"] == 0),
+                TimeSpan.FromSeconds(60),
+                Cancellation);
         }
     }
 
@@ -238,7 +257,8 @@ public sealed class HttpTests
         {
             using var socket = new ClientWebSocket();
             await socket.ConnectAsync(new Uri($"ws://{server.Channel.Target}/v3/watch"), Cancellation);
-            await socket.SendAsync("""{"create_request":{"key":"Zm9v"}}"""u8.ToArray(), WebSocketMessageType.Text, endOfMessage: true, Cancellation);
+            await socket.SendAsync(
+                """{"create_request":{"key":"Zm9v"}}"""u8.ToArray(), WebSocketMessageType.Text, endOfMessage: true, Cancellation);
             await socket.ReceiveAsync(new byte[1000], Cancellation);
             Assert.Equal(1, counters["granary.watch.watchers"]);
             if (says)
@@ -252,7 +272,11 @@ public sealed class HttpTests
                 socket.Abort();
             }
 
-            await Eventually.Holds("its watcher is freed", () => Task.FromResult(counters["granary.watch.watchers"] == 0), TimeSpan.FromSeconds(60), Cancellation);
+            await Eventually.Holds(
+                "its watcher is freed",
+                () => Task.FromResult(counters["granary.watch.watchers"] == 0),
+                TimeSpan.FromSeconds(60),
+                Cancellation);
         }
     }
 
@@ -263,17 +287,21 @@ public sealed class HttpTests
         using var counters = new Counters(server);
         using var socket = new ClientWebSocket();
         await socket.ConnectAsync(new Uri($"ws://{server.Channel.Target}/v3/watch"), Cancellation);
-        await socket.SendAsync("""{"create_request":{"key":"Zm9v"}}"""u8.ToArray(), WebSocketMessageType.Text, endOfMessage: true, Cancellation);
+        await socket.SendAsync(
+            """{"create_request":{"key":"Zm9v"}}"""u8.ToArray(), WebSocketMessageType.Text, endOfMessage: true, Cancellation);
         await socket.ReceiveAsync(new byte[1000], Cancellation);
 
         // More than the connection buffers, so the server is blocked in a send.
         for (var i = 0; i < 16; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("foo"), Value = ByteString.CopyFrom(new byte[1 << 20]) }, cancellationToken: Cancellation);
+            await server.Kv.PutAsync(
+                new PutRequest { Key = ByteString.CopyFromUtf8("foo"), Value = ByteString.CopyFrom(new byte[1 << 20]) },
+                cancellationToken: Cancellation);
         }
 
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, Cancellation);
-        await Eventually.Holds("its watcher is freed", () => Task.FromResult(counters["granary.watch.watchers"] == 0), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "its watcher is freed", () => Task.FromResult(counters["granary.watch.watchers"] == 0), TimeSpan.FromSeconds(60), Cancellation);
         await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, Cancellation);
         Assert.Equal(WebSocketCloseStatus.NormalClosure, socket.CloseStatus);
     }

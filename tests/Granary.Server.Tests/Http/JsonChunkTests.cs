@@ -31,7 +31,8 @@ public sealed class JsonChunkTests
         foreach (var length in (int[])[1, 3000, 16_000, 17_000, 1_000_000, 1])
         {
             var value = new byte[length];
-            await server.Kv.PutAsync(new PutRequest { Key = Bytes("a"), Value = ByteString.CopyFrom(value) }, cancellationToken: Cancellation);
+            await server.Kv.PutAsync(
+                new PutRequest { Key = Bytes("a"), Value = ByteString.CopyFrom(value) }, cancellationToken: Cancellation);
             var put = Assert.Single((await Message()).GetProperty("result").GetProperty("events").EnumerateArray());
             Assert.Equal(value, put.GetProperty("kv").GetProperty("value").GetBytesFromBase64());
         }

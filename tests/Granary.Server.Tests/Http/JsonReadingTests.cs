@@ -82,7 +82,8 @@ public sealed class JsonReadingTests
     {
         var open = new Pipe();
         await open.Writer.WriteAsync(Encoding.UTF8.GetBytes(start), Cancellation);
-        var refused = await Assert.ThrowsAsync<MalformedJsonException>(async () => await new JsonObjectReader(open.Reader, 1 << 20).Next(Cancellation));
+        var refused = await Assert.ThrowsAsync<MalformedJsonException>(
+            async () => await new JsonObjectReader(open.Reader, 1 << 20).Next(Cancellation));
         Assert.EndsWith(expected, refused.Message, StringComparison.Ordinal);
     }
 
@@ -104,7 +105,8 @@ public sealed class JsonReadingTests
             {
             }
         }, Cancellation);
-        await Assert.ThrowsAsync<MessageTooLargeException>(async () => await new JsonObjectReader(endless.Reader, 100_000).Next(Cancellation));
+        await Assert.ThrowsAsync<MessageTooLargeException>(
+            async () => await new JsonObjectReader(endless.Reader, 100_000).Next(Cancellation));
         await endless.Reader.CompleteAsync();
         await writing;
     }

@@ -49,7 +49,9 @@ public sealed class PlainKeysTests : IAsyncLifetime
         foreach (var lines in steps.Select(static step => step.Split('\n')))
         {
             var command = $"'{curl}'{lines[0]["curl".Length..].Replace("localhost:2379", _server.Address, StringComparison.Ordinal)}";
-            Assert.Equal(string.Join('\n', lines[1..]).TrimEnd(), (await Tool.End(Tool.Start("sh", ["-c", command]), Cancellation)).Output.TrimEnd());
+            Assert.Equal(
+                string.Join('\n', lines[1..]).TrimEnd(),
+                (await Tool.End(Tool.Start("sh", ["-c", command]), Cancellation)).Output.TrimEnd());
         }
     }
 
@@ -110,7 +112,9 @@ public sealed class PlainKeysTests : IAsyncLifetime
         }
 
         // The lease of the rejected write was revoked.
-        Assert.Empty((await new Protos.Lease.LeaseClient(_server.Channel).LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases);
+        Assert.Empty(
+            (await new Protos.Lease.LeaseClient(_server.Channel).LeaseLeasesAsync(
+                new LeaseLeasesRequest(), cancellationToken: Cancellation)).Leases);
         await _server.Kv.CompactAsync(new CompactionRequest { Revision = 4 }, cancellationToken: Cancellation);
         Assert.Equal((410, 410), (await Status("GET", "k?rev=3"), await Status("GET", "k?watch", "Last-Event-ID:2")));
 
@@ -170,7 +174,8 @@ public sealed class PlainKeysTests : IAsyncLifetime
         if (!isInMemory)
         {
             Directory.Delete(server.DataDirectory, recursive: true);
-            Assert.Equal(0, (await Tool.Granary(Cancellation, "snapshot", "restore", snapshot, $"--data-dir={server.DataDirectory}")).ExitCode);
+            Assert.Equal(
+                0, (await Tool.Granary(Cancellation, "snapshot", "restore", snapshot, $"--data-dir={server.DataDirectory}")).ExitCode);
         }
 
         await server.StartAgain(Cancellation);
@@ -218,14 +223,24 @@ public sealed class PlainKeysTests : IAsyncLifetime
         Assert.Equal((204, 200, 200), (await Status("PUT", "mine/1", ann), await Status("GET", "mine/1", ann), await Status("GET", "mine/1", bearer)));
         Assert.Equal(200, await Status("GET", "mine/1", bearer.Replace("Bearer", "bearer ", StringComparison.Ordinal)));
         Assert.Equal((403, 403, 403), (await Status("PUT", "other?ttl=500", ann), await Status("GET", "?prefix", ann), await Status("GET", "other?watch", ann)));
-        Assert.Contains(await File.ReadAllLinesAsync(_audit, Cancellation), static line => line.Contains("\"ann\"", StringComparison.Ordinal) && line.Contains("mine/1", StringComparison.Ordinal));
+        Assert.Contains(
+            await File.ReadAllLinesAsync(_audit, Cancellation),
+            static line => line.Contains("\"ann\"", StringComparison.Ordinal) && line.Contains("mine/1", StringComparison.Ordinal));
 
         await root.Administration.Keyspace.SetQuotaAsync("mine/", maxKeys: 1, cancellationToken: Cancellation);
         Assert.Equal(507, await Status("PUT", "mine/2", ann));
         await root.Administration.Keyspace.SetRateLimitAsync("ann", 1, Cancellation);
-        await Eventually.Holds("a request is limited", async () => await Status("GET", "mine/1", ann) == 429, TimeSpan.FromMinutes(1), Cancellation);
-        await Eventually.Holds("a write with a TTL counts once", async () => await Status("PUT", "mine/1?ttl=500", ann) == 204, TimeSpan.FromMinutes(1), Cancellation);
-        await new Auth.AuthClient(_server.Channel).UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "ann", Password = "new" }, await Tenants.Headers(_server, "root"), cancellationToken: Cancellation);
+        await Eventually.Holds(
+            "a request is limited", async () => await Status("GET", "mine/1", ann) == 429, TimeSpan.FromMinutes(1), Cancellation);
+        await Eventually.Holds(
+            "a write with a TTL counts once",
+            async () => await Status("PUT", "mine/1?ttl=500", ann) == 204,
+            TimeSpan.FromMinutes(1),
+            Cancellation);
+        await new Auth.AuthClient(_server.Channel).UserChangePasswordAsync(
+            new AuthUserChangePasswordRequest { Name = "ann", Password = "new" },
+            await Tenants.Headers(_server, "root"),
+            cancellationToken: Cancellation);
         Assert.Equal(401, await Status("GET", "mine/1", ann));
 
         static string Basic(string credentials) => $"Authorization:Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes(credentials))}";
@@ -234,7 +249,8 @@ public sealed class PlainKeysTests : IAsyncLifetime
     [Fact]
     public async Task The_server_accepts_every_parameter_of_the_openapi_document()
     {
-        var operations = JsonDocument.Parse(await _http.GetStringAsync("/openapi.json", Cancellation)).RootElement.GetProperty("paths").GetProperty("/kv/{key}");
+        var operations = JsonDocument.Parse(await _http.GetStringAsync("/openapi.json", Cancellation)).RootElement.GetProperty("paths")
+            .GetProperty("/kv/{key}");
         var parameters =
             (from method in (string[])["get", "put", "delete"]
              from parameter in operations.GetProperty(method).GetProperty("parameters").EnumerateArray()
@@ -252,7 +268,8 @@ public sealed class PlainKeysTests : IAsyncLifetime
     private static async Task<string> Events(HttpResponseMessage response, int count)
     {
         var parser = SseParser.Create(await response.Content.ReadAsStreamAsync(Cancellation));
-        var events = parser.EnumerateAsync(Cancellation).Take(count).Select(item => $"{item.EventType} {JsonDocument.Parse(item.Data).RootElement.GetProperty("key")} {parser.LastEventId}");
+        var events = parser.EnumerateAsync(Cancellation).Take(count)
+            .Select(item => $"{item.EventType} {JsonDocument.Parse(item.Data).RootElement.GetProperty("key")} {parser.LastEventId}");
         return string.Join(", ", await events.ToListAsync(Cancellation));
     }
 

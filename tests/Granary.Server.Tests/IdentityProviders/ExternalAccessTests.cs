@@ -89,7 +89,8 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
         Assert.True(put.ExitCode == 0, put.All);
         await fixture.Logged("Auth/Authenticate", "\"oidc:test:ctl\"");
         await fixture.Logged("KV/Put", "\"oidc:test:ctl\"");
-        Assert.Matches("authentication failed", (await Tool.Etcdctl(fixture.Server, Cancellation, "--user=oidc-token:wrong", "get", "app/c")).All);
+        Assert.Matches(
+            "authentication failed", (await Tool.Etcdctl(fixture.Server, Cancellation, "--user=oidc-token:wrong", "get", "app/c")).All);
     }
 
     [Fact]
@@ -103,7 +104,8 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
             Assert.True(life < Generous, "The login or the watch is always rejected.");
             var token = Issuer.Token(DateTimeOffset.UtcNow + life, "ann", "devs");
             var login = new AuthenticateRequest { Name = "oidc-token", Password = token };
-            var session = new Auth.AuthClient(fixture.Server.Channel).AuthenticateAsync(login, cancellationToken: Cancellation).ResponseAsync;
+            var session = new Auth.AuthClient(fixture.Server.Channel)
+                .AuthenticateAsync(login, cancellationToken: Cancellation).ResponseAsync;
             if (await Record.ExceptionAsync(() => session) is not null)
             {
                 continue;
@@ -143,7 +145,8 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
         Assert.Matches("a group cannot", (await Record.ExceptionAsync(() => ofGroup.ResponseAsync))?.Message);
 
         await admin.LimitSetAsync(new() { Limit = new Limit { User = "oidc:test:busy", MaxRequestsPerSecond = 1 } }, With(root));
-        await Eventually.Holds("the rate applies", async () => (await Read())?.Message == "etcdserver: too many requests", Generous, Cancellation);
+        await Eventually.Holds(
+            "the rate applies", async () => (await Read())?.Message == "etcdserver: too many requests", Generous, Cancellation);
 
         ValueTask<Exception?> Read() => Record.ExceptionAsync(() => client.GetAsync("app/a", Cancellation));
     }

@@ -62,7 +62,10 @@ public sealed class IssuerServer : IAsyncLifetime
     {
         var status = default(Status);
         await Eventually.Holds(
-            "there is a verdict", async () => (status = await StatusOf(token)).StatusCode != StatusCode.Unavailable, Generous, Cancellation);
+            "there is a verdict",
+            async () => (status = await StatusOf(token)).StatusCode != StatusCode.Unavailable,
+            Generous,
+            Cancellation);
         return status;
     }
 

@@ -118,7 +118,8 @@ public sealed class TokenClientTests(IssuerServer fixture)
         options.UseConnectionString($"{fixture.Server.Address};TokenFile={_file}");
         using var client = new GranaryClient(options);
         await File.WriteAllTextAsync(_file, new IssuerKey("first").Sign(Issuer.Claims("ann")), Cancellation);
-        Assert.Matches("invalid auth token", (await Assert.ThrowsAsync<GranaryException>(() => client.GetAsync("app/no", Cancellation))).Message);
+        Assert.Matches(
+            "invalid auth token", (await Assert.ThrowsAsync<GranaryException>(() => client.GetAsync("app/no", Cancellation))).Message);
         await File.WriteAllTextAsync(_file, $"{Issuer.Token("ann", "devs")}\r\n", Encoding.Unicode, Cancellation);
         Assert.Null(await client.GetAsync("app/no", Cancellation));
 
@@ -129,7 +130,8 @@ public sealed class TokenClientTests(IssuerServer fixture)
     [Fact]
     public async Task Whoami_shows_the_identity_or_the_reason()
     {
-        await File.WriteAllTextAsync(_file, Issuer.Token(new DateTimeOffset(2099, 1, 2, 3, 4, 5, default), "ann", "devs", "qa"), Cancellation);
+        await File.WriteAllTextAsync(
+            _file, Issuer.Token(new DateTimeOffset(2099, 1, 2, 3, 4, 5, default), "ann", "devs", "qa"), Cancellation);
         Assert.Equal(
             """
             user:    oidc:test:ann

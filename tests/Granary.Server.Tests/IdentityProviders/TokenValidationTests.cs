@@ -205,7 +205,11 @@ public sealed class TokenValidationTests(IssuerServer fixture)
 
     // A busy machine may not load the keys within one call.
     private static Task Validated(TrustedIssuers issuers, string token) =>
-        Eventually.Holds("the token is accepted", async () => await issuers.Validate(token, Cancellation) is TokenVerdict.Accepted, Generous, Cancellation);
+        Eventually.Holds(
+            "the token is accepted",
+            async () => await issuers.Validate(token, Cancellation) is TokenVerdict.Accepted,
+            Generous,
+            Cancellation);
 
     private string TokenWith(string claim, JsonNode? value)
     {

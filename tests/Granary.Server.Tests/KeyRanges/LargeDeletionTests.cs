@@ -79,7 +79,8 @@ public sealed class LargeDeletionTests
     public async Task Large_deletions_with_concurrent_writes_lose_nothing_and_report_exact_counts(string split)
     {
         const int Keys = 5_000;
-        await using var server = await InProcessServer.Start(Cancellation, options => options with { InitialRangeSplits = split.Length > 0 ? [split] : [] });
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { InitialRangeSplits = split.Length > 0 ? [split] : [] });
         var leases = new Lease.LeaseClient(server.Channel);
         using var watch = await Watch(server, fragment: false, puts: true);
         var seed = Seeds.Next();
@@ -194,7 +195,8 @@ public sealed class LargeDeletionTests
                 : Revision(
                     server.Kv.PutAsync(new PutRequest { Key = Bytes("small" + i) }, cancellationToken: Cancellation).ResponseAsync,
                     put => put.Header));
-            await Eventually.Holds("it waits", () => Task.FromResult(counters["granary.writes.queued"] == calls.Count), Generous, Cancellation);
+            await Eventually.Holds(
+                "it waits", () => Task.FromResult(counters["granary.writes.queued"] == calls.Count), Generous, Cancellation);
         }
 
         await server.Writer().Release(latch);
@@ -284,7 +286,8 @@ public sealed class LargeDeletionTests
             {
                 for (var i = Interlocked.Increment(ref next); i < Keys; i = Interlocked.Increment(ref next))
                 {
-                    await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(i)), Value = value, Lease = 7 }, cancellationToken: Cancellation);
+                    await server.Kv.PutAsync(
+                        new PutRequest { Key = Bytes(Name(i)), Value = value, Lease = 7 }, cancellationToken: Cancellation);
                 }
             }));
             using var watch = await Watch(server, fragment: false);
@@ -308,7 +311,8 @@ public sealed class LargeDeletionTests
             _ = byLease
                 ? (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Cancellation)).Header
                 : (await server.Kv.DeleteRangeAsync(All, cancellationToken: Cancellation)).Header;
-            await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasBulkDeletions), Generous, Cancellation);
+            await Eventually.Holds(
+                "all have left the store", () => Task.FromResult(!server.Replica.HasBulkDeletions), Generous, Cancellation);
             Assert.Equal(Keys, (await ReadAll(watch, Keys)).Sum(response => response.Events.Count));
             await done.CancelAsync();
             await sampling;

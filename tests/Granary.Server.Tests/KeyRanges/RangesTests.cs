@@ -56,7 +56,8 @@ public sealed class RangesTests
         {
             while (!done.IsCancellationRequested)
             {
-                var all = await server.Kv.RangeAsync(new RangeRequest { Key = Bytes("a"), RangeEnd = Bytes("d") }, cancellationToken: Cancellation);
+                var all = await server.Kv.RangeAsync(
+                    new RangeRequest { Key = Bytes("a"), RangeEnd = Bytes("d") }, cancellationToken: Cancellation);
                 Assert.Equal(300, all.Kvs.Sum(pair => int.Parse(pair.Value.ToStringUtf8(), System.Globalization.CultureInfo.InvariantCulture)));
             }
         }, Cancellation);
@@ -91,8 +92,12 @@ public sealed class RangesTests
             await Keyspaces.Fill(server.Kv, start.ToStringUtf8(), 3000, lease: lease);
             await (byLease
                 ? leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Cancellation).ResponseAsync
-                : (Task)server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = start, RangeEnd = end }, cancellationToken: Cancellation).ResponseAsync);
-            Assert.Equal(0, (await server.Kv.RangeAsync(new RangeRequest { Key = start, RangeEnd = end, CountOnly = true }, cancellationToken: Cancellation)).Count);
+                : (Task)server.Kv.DeleteRangeAsync(
+                    new DeleteRangeRequest { Key = start, RangeEnd = end }, cancellationToken: Cancellation).ResponseAsync);
+            Assert.Equal(
+                0,
+                (await server.Kv.RangeAsync(
+                    new RangeRequest { Key = start, RangeEnd = end, CountOnly = true }, cancellationToken: Cancellation)).Count);
         }
     }
 
@@ -110,7 +115,12 @@ public sealed class RangesTests
     public async Task A_large_range_splits_at_a_slash_and_only_that_boundary_is_merged_once_the_data_is_gone()
     {
         await using var server = await InProcessServer.Start(
-            Cancellation, options => options with { InitialRangeSplits = ["x"], Balancing = new() { SplitBytes = 300_000, MergeDelay = TimeSpan.FromSeconds(1) } });
+            Cancellation,
+            options => options with
+            {
+                InitialRangeSplits = ["x"],
+                Balancing = new() { SplitBytes = 300_000, MergeDelay = TimeSpan.FromSeconds(1) },
+            });
         using var client = new Client.GranaryClient(server.Address);
         await client.PutAsync("/a/1", new byte[100_000], cancellationToken: Cancellation);
         await client.PutAsync("/a/2", new byte[100_000], cancellationToken: Cancellation);
@@ -121,7 +131,11 @@ public sealed class RangesTests
 
         Task WaitForStarts(string starts) => Eventually.Holds(
             $"the ranges start at {starts}",
-            async () => string.Join(',', (await client.Administration.Keyspace.ListRangesAsync(Cancellation)).Ranges.Select(range => range.Start.ToStringUtf8())) == starts,
+            async () =>
+                string.Join(
+                    ',',
+                    (await client.Administration.Keyspace.ListRangesAsync(
+                        Cancellation)).Ranges.Select(range => range.Start.ToStringUtf8())) == starts,
             TimeSpan.FromMinutes(2),
             Cancellation);
     }
@@ -158,7 +172,9 @@ public sealed class RangesTests
         }));
         await Eventually.Holds(
             "both ranges have writes",
-            async () => await client.Administration.Keyspace.ListRangesAsync(Cancellation) is { Ranges: [{ Keys: 301, WritesPerSecond: > 0 }, { Keys: 1, WritesPerSecond: > 0, ReadsPerSecond: 0, Pinned: false }] },
+            async () =>
+                (await client.Administration.Keyspace.ListRangesAsync(Cancellation)).Ranges
+                    is [{ Keys: 301, WritesPerSecond: > 0 }, { Keys: 1, WritesPerSecond: > 0, ReadsPerSecond: 0, Pinned: false }],
             TimeSpan.FromMinutes(2),
             Cancellation);
         await done.CancelAsync();
@@ -198,7 +214,12 @@ public sealed class RangesTests
     }
 
     private static Task<InProcessServer> Start(bool withChurn, params string[] splits) => InProcessServer.Start(
-        Cancellation, options => options with { InitialRangeSplits = splits, Balancing = new() { ChurnInterval = TimeSpan.FromMilliseconds(withChurn ? 1 : 0) } });
+        Cancellation,
+        options => options with
+        {
+            InitialRangeSplits = splits,
+            Balancing = new() { ChurnInterval = TimeSpan.FromMilliseconds(withChurn ? 1 : 0) },
+        });
 
     private static async Task AssertSettled(InProcessServer server, bool withChurn)
     {
@@ -249,8 +270,10 @@ public sealed class RangesTests
                 PutRequest put => await server.Kv.PutAsync(put, cancellationToken: Cancellation),
                 DeleteRangeRequest delete => await server.Kv.DeleteRangeAsync(delete, cancellationToken: Cancellation),
                 TxnRequest txn => await server.Kv.TxnAsync(txn, cancellationToken: Cancellation),
-                LeaseGrantRequest grant => await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(grant, cancellationToken: Cancellation),
-                LeaseRevokeRequest revoke => await new Lease.LeaseClient(server.Channel).LeaseRevokeAsync(revoke, cancellationToken: Cancellation),
+                LeaseGrantRequest grant =>
+                    await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(grant, cancellationToken: Cancellation),
+                LeaseRevokeRequest revoke =>
+                    await new Lease.LeaseClient(server.Channel).LeaseRevokeAsync(revoke, cancellationToken: Cancellation),
                 _ => await server.Kv.RangeAsync((RangeRequest)request, cancellationToken: Cancellation),
             };
             var header = (ResponseHeader)answer.Descriptor.FindFieldByName("header").Accessor.GetValue(answer);

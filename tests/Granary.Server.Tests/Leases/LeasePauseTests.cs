@@ -43,7 +43,9 @@ public sealed class LeasePauseTests
             Assert.True(atOnce >= 1 || Stopwatch.GetElapsedTime(resumed) > TimeSpan.FromSeconds(2), $"{atOnce} s were left");
             await Eventually.Holds(
                 "the lease that nobody renews ends",
-                async () => (await kv.RangeAsync(new RangeRequest { Key = Key(2) }, cancellationToken: Cancellation)).Count == 0, Generous, Cancellation);
+                async () => (await kv.RangeAsync(new RangeRequest { Key = Key(2) }, cancellationToken: Cancellation)).Count == 0,
+                Generous,
+                Cancellation);
             await Eventually.Holds(
                 "the other one would have ended by now",
                 () => Task.FromResult(Stopwatch.GetElapsedTime(resumed) > TimeSpan.FromSeconds(TtlSeconds + 1)), Generous, Cancellation);
@@ -58,7 +60,9 @@ public sealed class LeasePauseTests
 
         await Eventually.Holds(
             "the lease ends once nobody renews it",
-            async () => (await kv.RangeAsync(new RangeRequest { Key = Key(1) }, cancellationToken: Cancellation)).Count == 0, Generous, Cancellation);
+            async () => (await kv.RangeAsync(new RangeRequest { Key = Key(1) }, cancellationToken: Cancellation)).Count == 0,
+            Generous,
+            Cancellation);
     }
 
     /// <summary>Renews as clients do, a third of the TTL after the last response. Waits for each response without a timeout.</summary>

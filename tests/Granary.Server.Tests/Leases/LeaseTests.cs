@@ -19,7 +19,8 @@ public sealed class LeaseTests
     [Fact]
     public async Task No_key_outlives_its_lease_whichever_ranges_write_while_it_is_revoked()
     {
-        await using var server = await InProcessServer.Start(Cancellation, options => options with { InitialRangeSplits = ["b", "c", "d"] });
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { InitialRangeSplits = ["b", "c", "d"] });
         var leases = new Lease.LeaseClient(server.Channel);
         for (var round = 1; round <= Tier.Count(quick: 15, full: 60); round++)
         {
@@ -34,7 +35,8 @@ public sealed class LeaseTests
                         var key = Bytes($"{(char)('a' + (i % 4))}{i}.{n % 3}");
                         await (n % 3 == 2
                             ? server.Kv.TxnAsync(Puts(lease, key, Bytes("a"), Bytes("d")), cancellationToken: Cancellation).ResponseAsync
-                            : (Task)server.Kv.PutAsync(new PutRequest { Key = key, Lease = lease }, cancellationToken: Cancellation).ResponseAsync);
+                            : (Task)server.Kv.PutAsync(
+                                new PutRequest { Key = key, Lease = lease }, cancellationToken: Cancellation).ResponseAsync);
                     }
                     catch (RpcException exception)
                     {
@@ -45,7 +47,8 @@ public sealed class LeaseTests
             await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Cancellation);
             await Task.WhenAll(writing);
             Assert.All(refused, error => Assert.Equal("NotFound: etcdserver: requested lease not found", error));
-            var left = await server.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) }, cancellationToken: Cancellation);
+            var left = await server.Kv.RangeAsync(
+                new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) }, cancellationToken: Cancellation);
             Assert.DoesNotContain(left.Kvs, pair => pair.Lease != 0);
         }
 
@@ -96,12 +99,14 @@ public sealed class LeaseTests
         await using (var server = await InProcessServer.Start(Cancellation, Embedded))
         {
             var leases = new Lease.LeaseClient(server.Channel);
-            var left = await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 2, Keys = true }, cancellationToken: Cancellation);
+            var left = await leases.LeaseTimeToLiveAsync(
+                new LeaseTimeToLiveRequest { ID = 2, Keys = true }, cancellationToken: Cancellation);
             Assert.Equal((500, "long"), (left.GrantedTTL, Assert.Single(left.Keys).ToStringUtf8()));
             Assert.InRange(left.TTL, 490, 500);
             await Eventually.Holds(
                 "the short one ends",
-                async () => (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes("short") }, cancellationToken: Cancellation)).Count == 0,
+                async () =>
+                    (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes("short") }, cancellationToken: Cancellation)).Count == 0,
                 Generous,
                 Cancellation);
             Assert.True(Stopwatch.GetElapsedTime(start) > TimeSpan.FromSeconds(15), "it did not get its full time");
@@ -122,7 +127,8 @@ public sealed class LeaseTests
         var order = new ConcurrentQueue<long>();
         await Task.WhenAll(Enumerable.Range(1, 1000).Select(async i =>
         {
-            var lease = (await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
+            var lease = (await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(
+                new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation)).ID;
             var held = await locks.LockAsync(new LockRequest { Name = Bytes("one"), Lease = lease }, cancellationToken: Cancellation);
             Assert.Equal(1, Interlocked.Increment(ref holders));
             var own = await server.Kv.RangeAsync(new RangeRequest { Key = held.Key }, cancellationToken: Cancellation);
@@ -196,7 +202,8 @@ public sealed class LeaseTests
                 ? elections.CampaignAsync(
                     new CampaignRequest { Name = Bytes("l"), Lease = id }, cancellationToken: leave.Token).ResponseAsync
                 : locks.LockAsync(new LockRequest { Name = Bytes("l"), Lease = id }, cancellationToken: leave.Token).ResponseAsync);
-            await Eventually.Holds("its key is put and deleted", () => Task.FromResult(server.Replica.State.Revision == revision + 2), Generous, Cancellation);
+            await Eventually.Holds(
+                "its key is put and deleted", () => Task.FromResult(server.Replica.State.Revision == revision + 2), Generous, Cancellation);
         }
 
         await Waits(server, 1);
@@ -216,8 +223,11 @@ public sealed class LeaseTests
         var start = Stopwatch.GetTimestamp();
         await server.DisposeAsync();
         Assert.True(Stopwatch.GetElapsedTime(start) < TimeSpan.FromSeconds(9), "the shutdown waited for those who wait");
-        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => locking.WaitAsync(Generous, Cancellation))).StatusCode);
-        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => campaigning.WaitAsync(Generous, Cancellation))).StatusCode);
+        Assert.Equal(
+            StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => locking.WaitAsync(Generous, Cancellation))).StatusCode);
+        Assert.Equal(
+            StatusCode.Unavailable,
+            (await Assert.ThrowsAsync<RpcException>(() => campaigning.WaitAsync(Generous, Cancellation))).StatusCode);
     }
 
     [Fact]
@@ -331,7 +341,8 @@ public sealed class LeaseTests
     {
         await using var server = await InProcessServer.Start(Cancellation);
         using var counters = new Counters(server);
-        await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 600 }, cancellationToken: Cancellation);
+        await new Lease.LeaseClient(server.Channel)
+            .LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 600 }, cancellationToken: Cancellation);
         for (var round = 0; round < 10; round++)
         {
             using var channel = Channels.To("http://" + server.Channel.Target);
@@ -358,10 +369,14 @@ public sealed class LeaseTests
 
             streams.Skip(30).Take(30).ToList().ForEach(stream => stream.Dispose());
             await leave.CancelAsync();
-            await Eventually.Holds("no stream is left", () => Task.FromResult(counters["granary.leases.keepalive.streams"] == 0), Generous, Cancellation);
+            await Eventually.Holds(
+                "no stream is left", () => Task.FromResult(counters["granary.leases.keepalive.streams"] == 0), Generous, Cancellation);
         }
 
-        Assert.Equal(600, (await new Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 1 }, cancellationToken: Cancellation)).GrantedTTL);
+        Assert.Equal(
+            600,
+            (await new Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(
+                new LeaseTimeToLiveRequest { ID = 1 }, cancellationToken: Cancellation)).GrantedTTL);
     }
 
     private static Task Waits(InProcessServer server, int keys) => Eventually.Holds(

@@ -24,7 +24,8 @@ public sealed class ReplacedStoreTests
         for (var i = 0; i < 12; i++)
         {
             var value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(1 << 20));
-            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = value }, cancellationToken: Cancellation);
+            await server.Kv.PutAsync(
+                new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = value }, cancellationToken: Cancellation);
         }
 
         var replica = server.Replica;
@@ -38,7 +39,8 @@ public sealed class ReplacedStoreTests
             Assert.True(Admits(1));
         });
 
-        await Eventually.Holds("the quota applies again", () => Task.FromResult(!Admits(QuotaBytes / 2)), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "the quota applies again", () => Task.FromResult(!Admits(QuotaBytes / 2)), TimeSpan.FromSeconds(60), Cancellation);
         Assert.True(Admits(1));
 
         // A new instance measures the store immediately.

@@ -19,7 +19,8 @@ public sealed class TerminationTests
             var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
             var data = Path.Combine(directory.FullName, "data");
             using var serve = Tool.StartGranary("serve", "--data-dir", data, "--listen-client-urls", address, "--advertise-client-urls", address);
-            await Eventually.Holds("it has begun", () => Task.FromResult(serve.HasExited || Directory.Exists(data)), Generous, Cancellation);
+            await Eventually.Holds(
+                "it has begun", () => Task.FromResult(serve.HasExited || Directory.Exists(data)), Generous, Cancellation);
             Signals.Send(serve, signal);
             var end = await Tool.End(serve, Cancellation);
             Assert.True(end.ExitCode == 0 && !end.All.Contains("Exception", StringComparison.Ordinal), $"{end}");

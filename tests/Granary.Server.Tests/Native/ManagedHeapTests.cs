@@ -28,7 +28,11 @@ public sealed class ManagedHeapTests
         }
 
         await server.StartAgain(Cancellation);
-        await Eventually.Holds("the start is logged", () => Task.FromResult(server.Log.Contains("ready to serve", StringComparison.Ordinal)), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "the start is logged",
+            () => Task.FromResult(server.Log.Contains("ready to serve", StringComparison.Ordinal)),
+            TimeSpan.FromSeconds(60),
+            Cancellation);
         return server.Log;
     }
 }

@@ -41,7 +41,8 @@ public sealed class HealthTests
             for (var i = 0; i < 100; i++)
             {
                 await server.Kv.PutAsync(
-                    new PutRequest { Key = ByteString.CopyFromUtf8($"{i}"), Value = ByteString.CopyFrom(new byte[100_000]) }, cancellationToken: Cancellation);
+                    new PutRequest { Key = ByteString.CopyFromUtf8($"{i}"), Value = ByteString.CopyFrom(new byte[100_000]) },
+                    cancellationToken: Cancellation);
             }
         });
         await MustSay(server, ready: null, health: "ALARM NOSPACE", status: "NOSPACE");
@@ -66,7 +67,8 @@ public sealed class HealthTests
             using var file = File.Open(segment, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
             file.SetLength(1 << 20);
         });
-        await Assert.ThrowsAsync<RpcException>(async () => await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation));
+        await Assert.ThrowsAsync<RpcException>(
+            async () => await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation));
         await server.Services.GetRequiredService<ICommitLog>().Failed.WaitAsync(Cancellation);
         await MustSay(server, ready: "linearizable_read", health: "RAFT NO LEADER", status: "was truncated");
     }
@@ -89,7 +91,8 @@ public sealed class HealthTests
         var readiness = await Get("/readyz");
         Assert.True(ready is null ? readiness == "ok\n" : readiness.Contains($"[-]{ready} failed", StringComparison.Ordinal), readiness);
 
-        var grpc = await new Grpc.Health.V1.Health.HealthClient(server.Channel).CheckAsync(new HealthCheckRequest(), cancellationToken: Cancellation);
+        var grpc = await new Grpc.Health.V1.Health.HealthClient(server.Channel)
+            .CheckAsync(new HealthCheckRequest(), cancellationToken: Cancellation);
         Assert.Equal(ready is null ? HealthCheckResponse.Types.ServingStatus.Serving : HealthCheckResponse.Types.ServingStatus.NotServing, grpc.Status);
 
         Assert.Equal(health is null ? """{"health":"true","reason":""}""" : $$"""{"health":"false","reason":"{{health}}"}""" + "\n", await Get("/health"));

@@ -73,12 +73,16 @@ public sealed class JsonOutputTests : IDisposable
         occupant.Start();
         var url = $"http://{occupant.LocalEndpoint}";
         var run = await Tool.End(
-            Tool.StartGranary("--engine=memory", "--log-format=json", "--listen-client-urls", url, "--advertise-client-urls", url), Cancellation);
+            Tool.StartGranary("--engine=memory", "--log-format=json", "--listen-client-urls", url, "--advertise-client-urls", url),
+            Cancellation);
         Assert.Equal(1, run.ExitCode);
         AssertSaid("Critical", $"cannot listen on {url}", run);
 
         await File.WriteAllTextAsync(Path.Combine(_directory, "stranger"), "", Cancellation);
-        AssertSaid("Critical", "stranger in it is of something else", await Tool.End(Tool.StartGranary("--log-format=json", "--data-dir", _directory), Cancellation));
+        AssertSaid(
+            "Critical",
+            "stranger in it is of something else",
+            await Tool.End(Tool.StartGranary("--log-format=json", "--data-dir", _directory), Cancellation));
     }
 
     [Theory]
@@ -115,7 +119,9 @@ public sealed class JsonOutputTests : IDisposable
         var said = "";
         while (!said.Contains("ready to serve client requests", StringComparison.Ordinal))
         {
-            said += await server.StandardError.ReadLineAsync(Cancellation) is { } line ? line + '\n' : throw new InvalidOperationException($"It has ended:\n{said}");
+            said += await server.StandardError.ReadLineAsync(Cancellation) is { } line
+                ? line + '\n'
+                : throw new InvalidOperationException($"It has ended:\n{said}");
         }
 
         return said;

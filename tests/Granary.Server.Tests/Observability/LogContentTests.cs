@@ -19,7 +19,8 @@ public sealed class LogContentTests
             "messages are suppressed",
             async () =>
             {
-                await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation);
+                await new KV.KVClient(server.Channel)
+                    .PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation);
                 return server.Log.Contains("similar messages were suppressed", StringComparison.Ordinal);
             },
             Generous,
@@ -35,7 +36,8 @@ public sealed class LogContentTests
             Product.Granary, Cancellation, "--log-level=debug", "--warning-apply-duration=1m", "--warning-unary-request-duration=1m");
         using (var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation))
         {
-            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } }, Cancellation);
+            await watch.RequestStream.WriteAsync(
+                new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } }, Cancellation);
             Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
         }
 
@@ -50,9 +52,14 @@ public sealed class LogContentTests
         await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
         foreach (var (action, value) in new[] { (AlarmRequest.Types.AlarmAction.Activate, 1), (AlarmRequest.Types.AlarmAction.Deactivate, 0) })
         {
-            await new Maintenance.MaintenanceClient(server.Channel).AlarmAsync(new AlarmRequest { Action = action, Alarm = AlarmType.Nospace, MemberID = 0xab }, cancellationToken: Cancellation);
+            await new Maintenance.MaintenanceClient(server.Channel).AlarmAsync(
+                new AlarmRequest { Action = action, Alarm = AlarmType.Nospace, MemberID = 0xab }, cancellationToken: Cancellation);
             var sample = $"etcd_debugging_server_alarms{{alarm_type=\"NOSPACE\",server_id=\"ab\"}} {value}";
-            await Eventually.Holds(sample, async () => (await PlainHttp.Get($"{server.Address}/metrics", Cancellation)).Contains(sample, StringComparison.Ordinal), Generous, Cancellation);
+            await Eventually.Holds(
+                sample,
+                async () => (await PlainHttp.Get($"{server.Address}/metrics", Cancellation)).Contains(sample, StringComparison.Ordinal),
+                Generous,
+                Cancellation);
         }
     }
 }

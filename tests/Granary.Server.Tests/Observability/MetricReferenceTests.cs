@@ -42,7 +42,8 @@ public sealed partial class MetricReferenceTests
         var meters = server.Services.GetRequiredService<IMeterFactory>();
         var instruments = Instruments().FindAll(instrument => instrument.Meter.Scope == meters);
         instruments.ForEach(RecordZero);
-        var types = (await PlainHttp.Get($"{server.Address}/metrics", Cancellation)).Split('\n').Where(static line => line.StartsWith("# TYPE ", StringComparison.Ordinal));
+        var types = (await PlainHttp.Get($"{server.Address}/metrics", Cancellation)).Split('\n')
+            .Where(static line => line.StartsWith("# TYPE ", StringComparison.Ordinal));
         return [.. types.Concat(instruments.Where(static instrument => instrument.IsObservable).Select(static instrument => instrument.Name)).SelectMany(Names)];
     }
 

@@ -158,13 +158,17 @@ public sealed partial class MetricsTests
         var value = ByteString.CopyFrom(new byte[100_000]);
         for (var i = 0; i < 400; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = value }, cancellationToken: Cancellation);
+            await server.Kv.PutAsync(
+                new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = value }, cancellationToken: Cancellation);
         }
 
-        await server.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l"), Limit = 200 }, cancellationToken: Cancellation);
+        await server.Kv.RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l"), Limit = 200 },
+            cancellationToken: Cancellation);
         await Eventually.Holds(
             "of the 40 MB in the store, no more than 12 MiB are in its memory",
-            async () => Figure(await Http.GetStringAsync(server.Address + "/metrics", Cancellation)) is > 0 and <= RocksStoreOptions.MinMemoryBytes,
+            async () =>
+                Figure(await Http.GetStringAsync(server.Address + "/metrics", Cancellation)) is > 0 and <= RocksStoreOptions.MinMemoryBytes,
             TimeSpan.FromSeconds(30),
             Cancellation);
 
@@ -260,7 +264,9 @@ public sealed partial class MetricsTests
         }
 
         await server.Kv.RangeAsync(new RangeRequest { Key = key }, cancellationToken: Cancellation);
-        await server.Kv.TxnAsync(new TxnRequest { Success = { new RequestOp { RequestRange = new RangeRequest { Key = key } } } }, cancellationToken: Cancellation);
+        await server.Kv.TxnAsync(
+            new TxnRequest { Success = { new RequestOp { RequestRange = new RangeRequest { Key = key } } } },
+            cancellationToken: Cancellation);
         await Assert.ThrowsAsync<RpcException>(async () => await server.Kv.RangeAsync(new RangeRequest(), cancellationToken: Cancellation));
         await server.Kv.CompactAsync(new CompactionRequest { Revision = 3, Physical = true }, cancellationToken: Cancellation);
         var leases = new Lease.LeaseClient(server.Channel);

@@ -28,7 +28,8 @@ public sealed class SpanContentTests
         await using var receiver = await Start();
         await using var server = await receiver.StartServer(includesKeys: includesKeys);
         var (trace, put) = (ActivityTraceId.CreateRandom(), new PutRequest { Key = Key, Value = Value, Lease = 0x1f });
-        await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = put.Lease, TTL = 600 }, cancellationToken: Cancellation);
+        await new Lease.LeaseClient(server.Channel)
+            .LeaseGrantAsync(new LeaseGrantRequest { ID = put.Lease, TTL = 600 }, cancellationToken: Cancellation);
         await server.Kv.PutAsync(put, Sampled(trace), cancellationToken: Cancellation);
         var compare = new Compare { Key = Key, Target = Compare.Types.CompareTarget.Value, Result = Compare.Types.CompareResult.NotEqual, Value = Value };
         await server.Kv.TxnAsync(new TxnRequest { Compare = { compare } }, Sampled(trace), cancellationToken: Cancellation);
@@ -65,10 +66,12 @@ public sealed class SpanContentTests
         await auth.UserAddAsync(new AuthUserAddRequest { Name = "guest", Password = "private password" }, cancellationToken: Cancellation);
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, cancellationToken: Cancellation);
         await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Cancellation);
-        var token = (await auth.AuthenticateAsync(new AuthenticateRequest { Name = "guest", Password = "private password" }, cancellationToken: Cancellation)).Token;
+        var token = (await auth.AuthenticateAsync(
+            new AuthenticateRequest { Name = "guest", Password = "private password" }, cancellationToken: Cancellation)).Token;
         var headers = Sampled(trace);
         headers.Add("token", token);
-        await Assert.ThrowsAsync<RpcException>(() => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync);
+        await Assert.ThrowsAsync<RpcException>(
+            () => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync);
 
         var rpc = await receiver.Await(trace, Put);
         AssertTags(rpc, ("user.name", "guest"), ("rpc.grpc.status_code", "7"), ("granary.error", "etcdserver: permission denied"));
@@ -100,7 +103,8 @@ public sealed class SpanContentTests
         using var http = new HttpClient();
         await http.GetStringAsync($"{server.Address}/health", Cancellation);
         await http.GetStringAsync($"{server.Address}/metrics", Cancellation);
-        await new Grpc.Health.V1.Health.HealthClient(server.Channel).CheckAsync(new Grpc.Health.V1.HealthCheckRequest(), cancellationToken: Cancellation);
+        await new Grpc.Health.V1.Health.HealthClient(server.Channel)
+            .CheckAsync(new Grpc.Health.V1.HealthCheckRequest(), cancellationToken: Cancellation);
 
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
         await server.Writer().Latch(latch, Cancellation);
@@ -121,7 +125,8 @@ public sealed class SpanContentTests
     {
         var port = LoopbackPorts.Take();
         await using var server = await TestSupport.Server.Start(
-            Product.Granary, Cancellation, "--enable-distributed-tracing", $"--distributed-tracing-address=127.0.0.1:{port}", "--distributed-tracing-sampling-rate=1000000");
+            Product.Granary, Cancellation, "--enable-distributed-tracing", $"--distributed-tracing-address=127.0.0.1:{port}",
+            "--distributed-tracing-sampling-rate=1000000");
         await Logs($"Exporting traces to 127.0.0.1:{port} as service granary: 1000000 per million");
         await Logs($"Cannot export traces to 127.0.0.1:{port}");
         await using var receiver = await Start(port);

@@ -72,7 +72,11 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
     /// <summary>Waits for the span of a trace that has a name.</summary>
     public async Task<Span> Await(ActivityTraceId trace, string name)
     {
-        await Eventually.Holds($"the span {name} has arrived", () => Task.FromResult(Of(trace).Exists(span => span.Name == name)), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            $"the span {name} has arrived",
+            () => Task.FromResult(Of(trace).Exists(span => span.Name == name)),
+            TimeSpan.FromSeconds(60),
+            Cancellation);
         return Of(trace).First(span => span.Name == name);
     }
 
@@ -87,7 +91,9 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
             return [.. spans.Select(span => $"{span.Name} < {spans.Find(parent => parent.SpanId == span.ParentSpanId)?.Name ?? "client"}").Order(StringComparer.Ordinal)];
         }
 
-        await Record.ExceptionAsync(() => Eventually.Holds("the spans have arrived", () => Task.FromResult(!expected.Except(Tree()).Any()), TimeSpan.FromSeconds(60), Cancellation));
+        await Record.ExceptionAsync(
+            () => Eventually.Holds(
+                "the spans have arrived", () => Task.FromResult(!expected.Except(Tree()).Any()), TimeSpan.FromSeconds(60), Cancellation));
         Assert.Equal(string.Join('\n', expected.Order(StringComparer.Ordinal)), string.Join('\n', Tree()));
     }
 

@@ -26,17 +26,26 @@ public sealed class TraceTests
     {
         await using var receiver = await Start();
         await using var server = await receiver.StartServer();
-        await receiver.AssertTree(headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync, [$"{Put} < client", .. Write(Put)]);
         await receiver.AssertTree(
-            headers => server.Kv.RangeAsync(new RangeRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync, $"{Range} < client", $"evaluate < {Range}");
+            headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync,
+            [$"{Put} < client", .. Write(Put)]);
         await receiver.AssertTree(
-            headers => server.Kv.RangeAsync(new RangeRequest { Key = Key, RangeEnd = ByteString.CopyFromUtf8("l") }, headers, cancellationToken: Cancellation).ResponseAsync,
+            headers => server.Kv.RangeAsync(new RangeRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync,
+            $"{Range} < client",
+            $"evaluate < {Range}");
+        await receiver.AssertTree(
+            headers =>
+                server.Kv.RangeAsync(
+                    new RangeRequest { Key = Key, RangeEnd = ByteString.CopyFromUtf8("l") }, headers,
+                    cancellationToken: Cancellation).ResponseAsync,
             $"{Range} < client",
             $"IKeyRangeReaderGrain/Range < {Range}",
             "evaluate < IKeyRangeReaderGrain/Range");
 
         var txn = new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = Key } } } };
-        await receiver.AssertTree(headers => server.Kv.TxnAsync(txn, headers, cancellationToken: Cancellation).ResponseAsync, ["etcdserverpb.KV/Txn < client", .. Write("etcdserverpb.KV/Txn")]);
+        await receiver.AssertTree(
+            headers => server.Kv.TxnAsync(txn, headers, cancellationToken: Cancellation).ResponseAsync,
+            ["etcdserverpb.KV/Txn < client", .. Write("etcdserverpb.KV/Txn")]);
     }
 
     [Fact]
@@ -80,12 +89,19 @@ public sealed class TraceTests
         using var counters = new Counters(server);
         await server.Writer().Latch(latch, Cancellation);
         ActivityTraceId[] traces = [ActivityTraceId.CreateRandom(), ActivityTraceId.CreateRandom()];
-        var calls = traces.Select(trace => server.Kv.PutAsync(new PutRequest { Key = Key }, Sampled(trace), cancellationToken: Cancellation).ResponseAsync).ToList();
-        await Eventually.Holds("both wait", () => Task.FromResult(counters["granary.writes.queued"] == 2), TimeSpan.FromSeconds(30), Cancellation);
+        var calls = traces.Select(
+            trace =>
+                server.Kv.PutAsync(new PutRequest { Key = Key }, Sampled(trace), cancellationToken: Cancellation).ResponseAsync).ToList();
+        await Eventually.Holds(
+            "both wait", () => Task.FromResult(counters["granary.writes.queued"] == 2), TimeSpan.FromSeconds(30), Cancellation);
         await server.Writer().Release(latch);
         await Task.WhenAll(calls);
 
-        await Eventually.Holds("the commit arrived", () => Task.FromResult(receiver.Spans.Any(span => span.Name == "commit")), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "the commit arrived",
+            () => Task.FromResult(receiver.Spans.Any(span => span.Name == "commit")),
+            TimeSpan.FromSeconds(60),
+            Cancellation);
         var commit = Assert.Single(receiver.Spans, span => span.Name == "commit");
         Assert.Equal(traces.Select(trace => trace.ToString()).Order(), commit.Links.Select(link => Convert.ToHexStringLower(link.TraceId.Span)).Order());
         Assert.Equal("2", Tag(await receiver.Await(traces[1], "write"), "granary.batch.writes"));
@@ -101,7 +117,8 @@ public sealed class TraceTests
         Assert.True(await watch.ResponseStream.MoveNext(Cancellation) && watch.ResponseStream.Current.Created);
 
         await receiver.AssertTree(
-            headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync, [$"{Put} < client", .. Write(Put), "watch delivery < commit"]);
+            headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync,
+            [$"{Put} < client", .. Write(Put), "watch delivery < commit"]);
         var delivery = Assert.Single(receiver.Spans, span => span.Name == "watch delivery");
         var commit = Assert.Single(receiver.Spans, span => span.Name == "commit");
         Assert.Equal(commit.SpanId, Assert.Single(delivery.Links).SpanId);
@@ -115,7 +132,8 @@ public sealed class TraceTests
         await using var server = await receiver.StartServer(samplesPerMillion: 1_000_000);
         var leases = new Lease.LeaseClient(server.Channel);
         await receiver.AssertTree(
-            headers => leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 600 }, headers, cancellationToken: Cancellation).ResponseAsync,
+            headers =>
+                leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 600 }, headers, cancellationToken: Cancellation).ResponseAsync,
             [$"{Service}/LeaseGrant < client", $"ILeaseGrain/Grant < {Service}/LeaseGrant", .. Write("ILeaseGrain/Grant")]);
         await receiver.AssertTree(
             headers => leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, headers, cancellationToken: Cancellation).ResponseAsync,
@@ -137,7 +155,8 @@ public sealed class TraceTests
         List<string> OfExpiry() => receiver.Spans.FirstOrDefault(span => span.Name == "lease expiry") is { } expiry
             ? [.. receiver.Spans.Where(span => span.TraceId == expiry.TraceId).Select(span => span.ParentSpanId.IsEmpty ? $"{span.Name}, a root" : span.Name).Order(StringComparer.Ordinal)]
             : [];
-        await Eventually.Holds("the expiry's spans arrived", () => Task.FromResult(OfExpiry().Count >= 5), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "the expiry's spans arrived", () => Task.FromResult(OfExpiry().Count >= 5), TimeSpan.FromSeconds(60), Cancellation);
         Assert.Equal(["apply", "commit", "evaluate", "lease expiry, a root", "write"], OfExpiry());
         Assert.Equal("00000000000000ab", Tag(receiver.Spans.Single(span => span.Name == "lease expiry"), "granary.lease"));
     }
@@ -148,9 +167,11 @@ public sealed class TraceTests
         await using var receiver = await Start();
         await using var server = await receiver.StartServer();
         var (locks, trace) = (new Protos.Concurrency.Lock.LockClient(server.Channel), ActivityTraceId.CreateRandom());
-        var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation);
+        var lease = await new Lease.LeaseClient(server.Channel)
+            .LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancellation);
         var held = await locks.LockAsync(new LockRequest { Name = Key }, cancellationToken: Cancellation);
-        using var waiting = locks.LockAsync(new LockRequest { Name = Key, Lease = lease.ID }, Sampled(trace), cancellationToken: Cancellation);
+        using var waiting = locks.LockAsync(
+            new LockRequest { Name = Key, Lease = lease.ID }, Sampled(trace), cancellationToken: Cancellation);
         var (write, commit) = (await receiver.Await(trace, "write"), await receiver.Await(trace, "commit"));
         await locks.UnlockAsync(new UnlockRequest { Key = held.Key }, cancellationToken: Cancellation);
         await waiting;
@@ -176,7 +197,11 @@ public sealed class TraceTests
         await using var host = await GranaryHost.StartAsync(settings, static silo => silo.AddGranaryClient(), Cancellation);
         var client = host.Services.GetRequiredService<IGranaryClient>();
         await client.PutAsync("k", "v", cancellationToken: Cancellation);
-        await Eventually.Holds("it has a trace of its own", () => Task.FromResult(receiver.Spans.Any(static span => span is { Name: Put, ParentSpanId.IsEmpty: true })), TimeSpan.FromSeconds(60), Cancellation);
+        await Eventually.Holds(
+            "it has a trace of its own",
+            () => Task.FromResult(receiver.Spans.Any(static span => span is { Name: Put, ParentSpanId.IsEmpty: true })),
+            TimeSpan.FromSeconds(60),
+            Cancellation);
 
         using var caller = new Activity("caller") { ActivityTraceFlags = ActivityTraceFlags.Recorded }.Start();
         await client.PutAsync("k", "v", cancellationToken: Cancellation);
@@ -205,7 +230,9 @@ public sealed class TraceTests
         Assert.Equal(0, started);
 
         // The spans of a later sampled call are the first to arrive.
-        await receiver.AssertTree(headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync, [$"{Put} < client", .. Write(Put)]);
+        await receiver.AssertTree(
+            headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync,
+            [$"{Put} < client", .. Write(Put)]);
         Assert.Equal(5, receiver.Spans.Count);
     }
 

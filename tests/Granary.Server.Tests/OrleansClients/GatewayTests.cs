@@ -35,7 +35,10 @@ public sealed class GatewayTests : IDisposable
             options.Settings[name] = value;
         }
 
-        Assert.Contains(expected, (await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(options, Cancellation))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            expected,
+            (await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(options, Cancellation))).Message,
+            StringComparison.Ordinal);
     }
 
     // Orleans would share the port with the other server.
@@ -78,7 +81,10 @@ public sealed class GatewayTests : IDisposable
 
         // A snapshot has several batches.
         await client.Store.PutAsync("large", RandomNumberGenerator.GetBytes(1_400_000), cancellationToken: Cancellation);
-        Assert.InRange((await client.Store.SnapshotAsync(Cancellation).ToListAsync(Cancellation)).Sum(static chunk => chunk.Length), 1_400_000, 10_000_000);
+        Assert.InRange(
+            (await client.Store.SnapshotAsync(Cancellation).ToListAsync(Cancellation)).Sum(static chunk => chunk.Length),
+            1_400_000,
+            10_000_000);
 
         Task<OrleansClientHost> Connect((string Certificate, string Key)? files) => OrleansClientHost.Connect([gateway], "granary", client => client.UseTls(tls =>
         {
@@ -112,7 +118,8 @@ public sealed class GatewayTests : IDisposable
             Cancellation);
         await using var client = await OrleansClientHost.Connect(
             gateways, clusterId, static client => client.Configure<GatewayOptions>(static list => list.GatewayListRefreshPeriod = TimeSpan.FromSeconds(1)));
-        await using var updates = client.Store.WatchAsync(KeyRange.Prefix("key/"), new WatchOptions { StartRevision = 1 }, Cancellation).GetAsyncEnumerator(Cancellation);
+        await using var updates = client.Store.WatchAsync(KeyRange.Prefix("key/"), new WatchOptions { StartRevision = 1 }, Cancellation)
+            .GetAsyncEnumerator(Cancellation);
         await WriteAndWatch("key/first");
 
         // Only the leader serves this call, whichever gateway the client is using.
@@ -145,7 +152,9 @@ public sealed class GatewayTests : IDisposable
         {
             await Eventually.Holds(
                 $"{key} is written",
-                async () => await Record.ExceptionAsync(() => client.Store.Txn().If(When.IsMissing(key)).Then(Op.Put(key, "")).CommitAsync(Cancellation)) switch
+                async () =>
+                    await Record.ExceptionAsync(
+                        () => client.Store.Txn().If(When.IsMissing(key)).Then(Op.Put(key, "")).CommitAsync(Cancellation)) switch
                 {
                     null => true,
                     GranaryException => false,

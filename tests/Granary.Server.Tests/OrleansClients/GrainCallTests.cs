@@ -51,8 +51,11 @@ public sealed class GrainCallTests
         await trusted.Store.PutAsync("key", "value", cancellationToken: Cancellation);
 
         await using var reader = await Connect(static options => options.UserName = "reader");
-        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<GranaryException>(() => reader.Store.GetAsync("key", Cancellation))).StatusCode);
-        var watch = await Assert.ThrowsAsync<GranaryException>(() => reader.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation).FirstAsync(Cancellation).AsTask());
+        Assert.Equal(
+            StatusCode.PermissionDenied,
+            (await Assert.ThrowsAsync<GranaryException>(() => reader.Store.GetAsync("key", Cancellation))).StatusCode);
+        var watch = await Assert.ThrowsAsync<GranaryException>(
+            () => reader.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation).FirstAsync(Cancellation).AsTask());
         Assert.Equal(StatusCode.PermissionDenied, watch.StatusCode);
     }
 
@@ -109,7 +112,8 @@ public sealed class GrainCallTests
         await client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation).FirstAsync(Cancellation);
         await Eventually.Holds("the closed watch has ended", () => HasWatchers(server, 0), Generous, Cancellation);
 
-        await using var updates = client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation).GetAsyncEnumerator(Cancellation);
+        await using var updates = client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation)
+            .GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         await Eventually.Holds("the watch is counted", () => HasWatchers(server, 1), Generous, Cancellation);
         await Eventually.Holds(
@@ -136,9 +140,11 @@ public sealed class GrainCallTests
         await using var client = await Connect();
         await client.Store.PutAsync("a", new byte[600_000], cancellationToken: Cancellation);
         await client.Store.PutAsync("b", new byte[600_000], cancellationToken: Cancellation);
-        var large = await Assert.ThrowsAsync<GranaryException>(() => client.Store.RangeAsync(KeyRange.All, cancellationToken: Cancellation));
+        var large = await Assert.ThrowsAsync<GranaryException>(
+            () => client.Store.RangeAsync(KeyRange.All, cancellationToken: Cancellation));
         Assert.Contains("Read the range in pages", large.Message, StringComparison.Ordinal);
-        Assert.Equal(2, await client.Store.EnumerateAsync(KeyRange.All, pageSize: 1, cancellationToken: Cancellation).CountAsync(Cancellation));
+        Assert.Equal(
+            2, await client.Store.EnumerateAsync(KeyRange.All, pageSize: 1, cancellationToken: Cancellation).CountAsync(Cancellation));
     }
 
     [Fact]
@@ -146,7 +152,8 @@ public sealed class GrainCallTests
     {
         await using var server = await Start();
         await using var client = await Connect();
-        var response = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.KV/Later", [], null, null, null), Generous, new Delivery(), Cancellation);
+        var response = await client.Grains.GetGrain<IUnaryCallGrain>(0)
+            .Call(new StoreRequest("/etcdserverpb.KV/Later", [], null, null, null), Generous, new Delivery(), Cancellation);
         Assert.Equal(StatusCode.Unimplemented, (StatusCode)response.Code);
     }
 
@@ -156,7 +163,8 @@ public sealed class GrainCallTests
         await using var server = await Start();
         await using var client = await OrleansClientHost.Connect(
             [_gateway], "granary", static client => client.Configure<ClientMessagingOptions>(static messaging => messaging.MaxMessageBodySize = 1 << 20));
-        var large = await Assert.ThrowsAsync<GranaryException>(() => client.Store.PutAsync("key", new byte[1 << 20], cancellationToken: Cancellation));
+        var large = await Assert.ThrowsAsync<GranaryException>(
+            () => client.Store.PutAsync("key", new byte[1 << 20], cancellationToken: Cancellation));
         Assert.Equal((StatusCode.ResourceExhausted, false), (large.StatusCode, large.MayHaveHappened));
         Assert.Equal(2, (await client.Store.PutAsync("key", new byte[1_000_000], cancellationToken: Cancellation)).Revision);
     }
@@ -174,7 +182,10 @@ public sealed class GrainCallTests
 
         var watch = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key") } };
         var stream = client.Grains.GetGrain<IStreamCallGrain>(Guid.NewGuid());
-        Assert.False((await stream.Open(new StoreRequest("/etcdserverpb.Watch/Watch", watch.ToByteArray(), null, null, null), new Delivery(), Cancellation)).IsLast);
+        Assert.False(
+            (await stream.Open(
+                new StoreRequest("/etcdserverpb.Watch/Watch", watch.ToByteArray(), null, null, null), new Delivery(),
+                Cancellation)).IsLast);
         Assert.Equal(StatusCode.Unavailable, (StatusCode)(await stream.Read(delivery, Cancellation)).Code);
     }
 
@@ -186,7 +197,8 @@ public sealed class GrainCallTests
         await held.Arrived.Task.WaitAsync(Generous, Cancellation);
         await using var client = await Connect(static options => options.CallTimeout = Generous);
         var put = client.Store.PutAsync("key", "value", cancellationToken: Cancellation);
-        var early = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.Maintenance/Status", [], null, null, null), Generous, new Delivery(), Cancellation);
+        var early = await client.Grains.GetGrain<IUnaryCallGrain>(0)
+            .Call(new StoreRequest("/etcdserverpb.Maintenance/Status", [], null, null, null), Generous, new Delivery(), Cancellation);
         held.Released.SetResult();
         await using var server = await starting;
         Assert.Equal(StoreResponse.Starting.Detail, early.Detail);
@@ -197,9 +209,15 @@ public sealed class GrainCallTests
     public async Task The_endpoints_of_an_embedding_application_open_no_gateway()
     {
         await using var server = await GranaryTestServer.StartAsync(
-            new GranaryTestServerOptions { ConfigureSilo = silo => silo.ConfigureEndpoints(IPAddress.Loopback, LoopbackPorts.Take(), _gateway.Port) }, Cancellation);
+            new GranaryTestServerOptions
+            {
+                ConfigureSilo = silo => silo.ConfigureEndpoints(IPAddress.Loopback, LoopbackPorts.Take(), _gateway.Port),
+            },
+            Cancellation);
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        Assert.Equal(SocketError.ConnectionRefused, (await Assert.ThrowsAsync<SocketException>(() => socket.ConnectAsync(_gateway, Cancellation).AsTask())).SocketErrorCode);
+        Assert.Equal(
+            SocketError.ConnectionRefused,
+            (await Assert.ThrowsAsync<SocketException>(() => socket.ConnectAsync(_gateway, Cancellation).AsTask())).SocketErrorCode);
     }
 
     private static async Task<bool> HasWatchers(GranaryTestServer server, int count)

@@ -65,10 +65,12 @@ public sealed class ContextTests
         var cancelled = server.Kv.PutAsync(new PutRequest { Key = Bytes("cancelled") }, cancellationToken: cancel.Token);
         await Eventually.Holds("the put waits", () => Task.FromResult(counters["granary.writes.queued"] == 1), Generous, Cancellation);
         var kept = server.Kv.PutAsync(new PutRequest { Key = Bytes("kept") }, cancellationToken: Cancellation);
-        await Eventually.Holds("the second one waits", () => Task.FromResult(counters["granary.writes.queued"] == 2), Generous, Cancellation);
+        await Eventually.Holds(
+            "the second one waits", () => Task.FromResult(counters["granary.writes.queued"] == 2), Generous, Cancellation);
         await cancel.CancelAsync();
         Assert.Equal(StatusCode.Cancelled, (await Assert.ThrowsAsync<RpcException>(async () => await cancelled)).StatusCode);
-        await Eventually.Holds("the call has left the grain", () => Task.FromResult(counters["granary.writes.cancelled"] == 1), Generous, Cancellation);
+        await Eventually.Holds(
+            "the call has left the grain", () => Task.FromResult(counters["granary.writes.cancelled"] == 1), Generous, Cancellation);
         await server.Writer().Release(latch);
 
         Assert.Equal(2, (await kept).Header.Revision);

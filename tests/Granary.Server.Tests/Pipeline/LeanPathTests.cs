@@ -125,7 +125,11 @@ public sealed class LeanPathTests
             Cancellation);
 
         var puts = server.Services.GetRequiredService<RpcMetrics>().Find("/etcdserverpb.KV/Put")!;
-        await Eventually.Holds("the calls are counted by their status", () => Task.FromResult(puts.Handled(StatusCode.DeadlineExceeded) == calls), Generous, Cancellation);
+        await Eventually.Holds(
+            "the calls are counted by their status",
+            () => Task.FromResult(puts.Handled(StatusCode.DeadlineExceeded) == calls),
+            Generous,
+            Cancellation);
         await server.Writer().Release(latch);
         Assert.Equal(2, (await server.Kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Cancellation)).Header.Revision);
     }

@@ -42,7 +42,8 @@ internal sealed class PipelineServer : IAsyncDisposable
             ["audit-log"] = server._auditLog,
             ["quota-backend-bytes"] = $"{QuotaBytes}",
         };
-        server._host = await GranaryHost.StartAsync(settings, static silo => ScriptedLeadership.AddTo(silo.AddGranaryClient()), Cancellation);
+        server._host = await GranaryHost.StartAsync(
+            settings, static silo => ScriptedLeadership.AddTo(silo.AddGranaryClient()), Cancellation);
         return server;
     }
 

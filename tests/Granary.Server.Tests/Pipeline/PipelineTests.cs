@@ -85,7 +85,11 @@ public sealed class PipelineTests
                 Assert.Equal((adapter, StatusCode.DeadlineExceeded), (adapter, (await server.Put(adapter, Small, timeout: timeout)).Code));
             }
 
-            await Eventually.Holds($"the service has stopped waiting ({adapter})", () => Task.FromResult(waits.All(static wait => wait.IsCanceled)), TimeSpan.FromSeconds(60), Cancellation);
+            await Eventually.Holds(
+                $"the service has stopped waiting ({adapter})",
+                () => Task.FromResult(waits.All(static wait => wait.IsCanceled)),
+                TimeSpan.FromSeconds(60),
+                Cancellation);
         }
     }
 

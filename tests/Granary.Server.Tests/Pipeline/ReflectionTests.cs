@@ -34,7 +34,8 @@ public sealed class ReflectionTests
         Assert.Equal((StatusCode.Unimplemented, "unknown service grpc.reflection.v1alpha.ServerReflection"), (refused.StatusCode, refused.Status.Detail));
     }
 
-    private static async Task<ServerReflectionResponse> Invoke(ServerReflection.ServerReflectionClient reflection, ServerReflectionRequest request)
+    private static async Task<ServerReflectionResponse> Invoke(
+        ServerReflection.ServerReflectionClient reflection, ServerReflectionRequest request)
     {
         using var call = reflection.ServerReflectionInfo(cancellationToken: Cancellation);
         await call.RequestStream.WriteAsync(request, Cancellation);

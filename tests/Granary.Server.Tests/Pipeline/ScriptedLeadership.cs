@@ -43,7 +43,9 @@ internal sealed class ScriptedLeadership(ILeadership real) : ILeadership
 
     public Task Changed(Leader seen, CancellationToken cancellationToken) => real.Changed(seen, cancellationToken);
 
-    public ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken) => real.WaitForApplied(index, cancellationToken);
+    public ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken) =>
+        real.WaitForApplied(index, cancellationToken);
 
-    public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) => real.WaitForRevision(revision, cancellationToken);
+    public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) =>
+        real.WaitForRevision(revision, cancellationToken);
 }

@@ -39,7 +39,8 @@ public sealed class WriteResponseBudgetTests
 
         var write = new UnreservedDeletion(server.Services.GetRequiredService<GrainRouter>(), reservation, losesResponse: isRebuilt);
         var deleting = server.Services.GetRequiredService<LeaderWrites>().Write(write, Caller.Server, Cancellation);
-        await Eventually.Holds("it waits or ends", () => Task.FromResult(budget.WaitingCount == 1 || deleting.IsCompleted), Generous, Cancellation);
+        await Eventually.Holds(
+            "it waits or ends", () => Task.FromResult(budget.WaitingCount == 1 || deleting.IsCompleted), Generous, Cancellation);
         Assert.False(deleting.IsCompleted);
 
         other.Dispose();

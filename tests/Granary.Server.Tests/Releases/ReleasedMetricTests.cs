@@ -85,7 +85,11 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
 
         using var watch = new Protos.Watch.WatchClient(channel).Watch(options);
         await watch.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key, Filters = { WatchCreateRequest.Types.FilterType.Noput } } }, Cancellation);
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest { Key = key, Filters = { WatchCreateRequest.Types.FilterType.Noput } },
+            },
+            Cancellation);
         Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
 
         var lease = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, options);

@@ -23,7 +23,8 @@ public sealed class ReleasedRouteTests(EmbeddedServerFixture fixture) : IAsyncLi
 
     // Observe responds only when its election has a leader.
     public async ValueTask InitializeAsync() =>
-        await new KV.KVClient(fixture.Server.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("election/leader") }, cancellationToken: Cancellation);
+        await new KV.KVClient(fixture.Server.Channel)
+            .PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("election/leader") }, cancellationToken: Cancellation);
 
     public ValueTask DisposeAsync()
     {

@@ -76,7 +76,8 @@ public sealed class ManyWatchersTests : IDisposable
     [Fact]
     public async Task A_stalled_stream_is_ended_when_a_healthy_one_needs_its_memory()
     {
-        await using var server = await InProcessServer.Start(Cancellation, static options => options with { ResponseMemoryBytes = ValueBytes });
+        await using var server = await InProcessServer.Start(
+            Cancellation, static options => options with { ResponseMemoryBytes = ValueBytes });
         var budget = server.Services.GetRequiredService<WatchBudget>();
         var stalled = await OverGrpc(new Watch.WatchClient(server.Channel), "stalled");
         var healthy = await OverGrpc(new Watch.WatchClient(server.Channel), "healthy");
@@ -102,7 +103,8 @@ public sealed class ManyWatchersTests : IDisposable
     public async Task A_paused_etcdctl_resumes_its_watch_after_its_stream_was_ended()
     {
         const int Puts = 20;
-        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=100000");
+        await using var server = await TestSupport.Server.Start(
+            Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=100000");
         var healthy = await OverGrpc(new Watch.WatchClient(server.Channel), "key");
         using var paused = Tool.StartEtcdctl(server, "watch", "key");
         try
@@ -125,7 +127,9 @@ public sealed class ManyWatchersTests : IDisposable
             {
                 foreach (var expected in (string[])["PUT", "key", $"{i}"])
                 {
-                    Assert.Equal(expected, (await paused.StandardOutput.ReadLineAsync(Cancellation).AsTask().WaitAsync(Generous, Cancellation))?.TrimEnd());
+                    Assert.Equal(
+                        expected,
+                        (await paused.StandardOutput.ReadLineAsync(Cancellation).AsTask().WaitAsync(Generous, Cancellation))?.TrimEnd());
                 }
             }
         }
@@ -145,7 +149,8 @@ public sealed class ManyWatchersTests : IDisposable
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_slow_stream_keeps_its_memory_for_as_long_as_its_client_reads()
     {
-        await using var server = await InProcessServer.Start(Cancellation, static options => options with { ResponseMemoryBytes = ValueBytes });
+        await using var server = await InProcessServer.Start(
+            Cancellation, static options => options with { ResponseMemoryBytes = ValueBytes });
         var budget = server.Services.GetRequiredService<WatchBudget>();
         using var http2 = Channels.RawHttp2(server.Address);
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("slow") } };
@@ -241,7 +246,8 @@ public sealed class ManyWatchersTests : IDisposable
     private async Task<StreamReader> Lines(HttpRequestMessage request)
     {
         var response = Own(await _http.SendAsync(Own(request), HttpCompletionOption.ResponseHeadersRead, Cancellation));
-        return Own(new StreamReader(await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(Cancellation), bufferSize: 32 << 10));
+        return Own(
+            new StreamReader(await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(Cancellation), bufferSize: 32 << 10));
     }
 
     private T Own<T>(T stream)

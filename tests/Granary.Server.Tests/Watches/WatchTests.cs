@@ -47,7 +47,10 @@ public sealed class WatchTests
             }
 
             await Eventually.Holds(
-                "all watchers are freed", () => Task.FromResult(counters["granary.watch.streams"] == 0 && Watchers(counters) == 0), Generous, Cancellation);
+                "all watchers are freed",
+                () => Task.FromResult(counters["granary.watch.streams"] == 0 && Watchers(counters) == 0),
+                Generous,
+                Cancellation);
         }
 
         Assert.Equal(0, server.Services.GetRequiredService<WatchStreams>().Count);
@@ -79,7 +82,8 @@ public sealed class WatchTests
         Assert.Equal(1, Watchers(counters) - counters["granary.watch.watchers.synced"]);
 
         Assert.Equal(expected, await Revisions(slow, Puts).WaitAsync(Generous, Cancellation));
-        await Eventually.Holds("it is live again", () => Task.FromResult(counters["granary.watch.watchers.synced"] == 2), Generous, Cancellation);
+        await Eventually.Holds(
+            "it is live again", () => Task.FromResult(counters["granary.watch.watchers.synced"] == 2), Generous, Cancellation);
         await server.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, cancellationToken: Cancellation);
         Assert.Equal([Puts + 2L], await Revisions(slow, 1).WaitAsync(Generous, Cancellation));
     }
@@ -97,8 +101,10 @@ public sealed class WatchTests
             await server.Kv.PutAsync(new PutRequest { Key = Bytes("k"), Value = value }, cancellationToken: Cancellation);
         }
 
-        await Eventually.Holds("it has fallen behind", () => Task.FromResult(counters["granary.watch.watchers.stalled"] == 1), Generous, Cancellation);
-        var compacted = (await server.Kv.CompactAsync(new CompactionRequest { Revision = 401 }, cancellationToken: Cancellation)).Header.Revision;
+        await Eventually.Holds(
+            "it has fallen behind", () => Task.FromResult(counters["granary.watch.watchers.stalled"] == 1), Generous, Cancellation);
+        var compacted = (await server.Kv.CompactAsync(
+            new CompactionRequest { Revision = 401 }, cancellationToken: Cancellation)).Header.Revision;
 
         long last = 1;
         while (await slow.ResponseStream.MoveNext(Cancellation) && !slow.ResponseStream.Current.Canceled)
@@ -152,7 +158,8 @@ public sealed class WatchTests
         await Create(idle, new WatchCreateRequest { Key = Bytes("idle") });
         var stopping = server.DisposeAsync();
         await Assert.ThrowsAsync<RpcException>(() => idle.ResponseStream.MoveNext(Cancellation));
-        var end = await Assert.ThrowsAsync<RpcException>(async () => await watch.ResponseStream.ReadAllAsync(Cancellation).CountAsync(Cancellation));
+        var end = await Assert.ThrowsAsync<RpcException>(
+            async () => await watch.ResponseStream.ReadAllAsync(Cancellation).CountAsync(Cancellation));
         await stopping;
         Assert.Equal(StatusCode.Unavailable, end.StatusCode);
     }
@@ -182,7 +189,9 @@ public sealed class WatchTests
         }
 
         await writing;
-        Assert.Equal(Enumerable.Range(2, Writers * Puts).Select(revision => (long)revision), await Revisions(live, Writers * Puts).WaitAsync(Generous, Cancellation));
+        Assert.Equal(
+            Enumerable.Range(2, Writers * Puts).Select(revision => (long)revision),
+            await Revisions(live, Writers * Puts).WaitAsync(Generous, Cancellation));
         await Task.WhenAll(late).WaitAsync(Generous, Cancellation);
     }
 

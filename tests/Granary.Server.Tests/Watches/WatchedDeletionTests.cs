@@ -32,7 +32,8 @@ public sealed class WatchedDeletionTests
         var lease = isOfLease ? 7 : 0;
         if (isOfLease)
         {
-            await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = lease, TTL = 3600 }, cancellationToken: Cancellation);
+            await new Lease.LeaseClient(server.Channel)
+                .LeaseGrantAsync(new LeaseGrantRequest { ID = lease, TTL = 3600 }, cancellationToken: Cancellation);
         }
 
         await Parallel.ForEachAsync(
@@ -59,13 +60,18 @@ public sealed class WatchedDeletionTests
         }
 
         // First fills the store's cache, which has its own bound.
-        Assert.Equal(there, (await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = Key(100_000_000), CountOnly = true }, cancellationToken: Cancellation)).Count);
+        Assert.Equal(
+            there,
+            (await kv.RangeAsync(
+                new RangeRequest { Key = Key(0), RangeEnd = Key(100_000_000), CountOnly = true }, cancellationToken: Cancellation)).Count);
         var idle = ServerMemory.Resident(server);
         ServerMemory.ForgetPeak(server);
         var start = Stopwatch.GetTimestamp();
         var revision = isOfLease
-            ? (await new Lease.LeaseClient(server.Channel).LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Cancellation)).Header.Revision
-            : (await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(100_000_000) }, cancellationToken: Cancellation)).Header.Revision;
+            ? (await new Lease.LeaseClient(server.Channel).LeaseRevokeAsync(
+                new LeaseRevokeRequest { ID = lease }, cancellationToken: Cancellation)).Header.Revision
+            : (await kv.DeleteRangeAsync(
+                new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(100_000_000) }, cancellationToken: Cancellation)).Header.Revision;
         await kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellationToken: Cancellation);
         var after = (await kv.PutAsync(new PutRequest { Key = Bytes("elsewhere/1") }, cancellationToken: Cancellation)).Header.Revision;
         await kv.CompactAsync(new CompactionRequest { Revision = after }, cancellationToken: Cancellation);

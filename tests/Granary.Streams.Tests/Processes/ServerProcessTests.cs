@@ -81,7 +81,8 @@ public sealed partial class ServerProcessTests
             foreach (var journal in grains.Select(static grain => $"journal/{grain}/"))
             {
                 var last = journal + _written[^1];
-                await Eventually.Holds(last, async () => await Retry(() => store.GetAsync(last, Cancellation)) is not null, Extended, Cancellation);
+                await Eventually.Holds(
+                    last, async () => await Retry(() => store.GetAsync(last, Cancellation)) is not null, Extended, Cancellation);
                 var entries = (await Retry(() => store.RangeAsync(KeyRange.Prefix(journal), cancellationToken: Cancellation))).KeyValues;
                 Assert.Equal(_written, entries.OrderBy(static one => one.CreateRevision).Select(one => $"{one.Key}"[journal.Length..]));
             }

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Grains.KeyRanges;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -10,7 +11,9 @@ namespace Granary.Api.Routing.Writes;
 /// <summary>Makes a write at the leader, and waits until this member has applied it, so that the next local read sees it.</summary>
 internal sealed class LeaderWrites(ILeadership leadership, ExactlyOnceWrites writes, LocalMember member, ApiOptions options)
 {
-    /// <summary>Makes a write, and completes its response header. At the leader, nothing is written until the response has memory.</summary>
+    /// <summary>
+    /// Makes a write, and completes its response header. At the leader, nothing is written until the response has memory.
+    /// </summary>
     /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
     public async Task<T> Write<T>(IKeyWrite<T> write, Caller caller, CancellationToken cancellationToken)
         where T : class, IMessage

@@ -68,7 +68,8 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
                 && log.Read(_sent + 1, RaftIndex.MaxValue, options.MaxBatchBytes).Entries is [_, ..] entries)
             {
                 var end = _sent + entries.Count;
-                var request = new RaftRequest.Append(options.MemberId, term, _sent, previousTerm, entries, RaftIndex.Min(log.CommitIndex, end))
+                var request = new RaftRequest.Append(
+                    options.MemberId, term, _sent, previousTerm, entries, RaftIndex.Min(log.CommitIndex, end))
                 {
                     IsPipelined = true,
                 };

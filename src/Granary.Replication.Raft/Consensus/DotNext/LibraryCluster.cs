@@ -3,7 +3,6 @@ using DotNext.IO.Log;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
 using Granary.Mvcc.Errors;
-using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Log;
 using Granary.Replication.Roles;
 using Microsoft.Extensions.Logging;
@@ -83,7 +82,9 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         await ApplyVoters(cancellationToken);
         await StartAsync(cancellationToken);
         StartFollowing();
-        _background = Task.WhenAll(Task.Run(FollowVoters, CancellationToken.None), isNew && !_options.HasLowElectionPriority ? CampaignAsFounder() : Task.CompletedTask);
+        _background = Task.WhenAll(
+            Task.Run(FollowVoters, CancellationToken.None),
+            isNew && !_options.HasLowElectionPriority ? CampaignAsFounder() : Task.CompletedTask);
     }
 
     public async Task Stop()
@@ -240,7 +241,13 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         ForgetLeader();
         await LearnFromPreVote(request.Term, request.Committed, CancellationToken.None);
-        var result = await PreVoteAsync(AnyKnownMember(), (request.Term + 1).Value, request.LastIndex.Value, request.LastTerm.Value, stateVersion: 0, CancellationToken.None);
+        var result = await PreVoteAsync(
+            AnyKnownMember(),
+            (request.Term + 1).Value,
+            request.LastIndex.Value,
+            request.LastTerm.Value,
+            stateVersion: 0,
+            CancellationToken.None);
         return new RaftResponse(new TermNumber(result.Term), result.Value == PreVoteResult.Accepted);
     }
 
@@ -249,7 +256,8 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         ForgetLeader();
         _state.Candidate = request.From;
-        var result = await VoteAsync(AnyKnownMember(), request.Term.Value, request.LastIndex.Value, request.LastTerm.Value, stateVersion: 0, CancellationToken.None);
+        var result = await VoteAsync(
+            AnyKnownMember(), request.Term.Value, request.LastIndex.Value, request.LastTerm.Value, stateVersion: 0, CancellationToken.None);
         return new RaftResponse(new TermNumber(result.Term), result.Value);
     }
 
@@ -257,17 +265,31 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         var entries = new LogEntryProducer<LibraryEntry>(new LibraryBatch(new LogSlice(null, request.Entries), isPartial: false));
         var result = await AppendEntriesAsync(
-            Peer.IdOf(request.From), request.Term.Value, entries, request.PreviousIndex.Value, request.PreviousTerm.Value, request.CommitIndex.Value, stateVersion: 0, CancellationToken.None);
+            Peer.IdOf(request.From),
+            request.Term.Value,
+            entries,
+            request.PreviousIndex.Value,
+            request.PreviousTerm.Value,
+            request.CommitIndex.Value,
+            stateVersion: 0,
+            CancellationToken.None);
         return ResponseOf(result.Term, result.Value.Result);
     }
 
     public async Task<RaftResponse> Handle(RaftRequest.Snapshot request)
     {
-        var result = await InstallSnapshotAsync(Peer.IdOf(request.From), request.Term.Value, LibraryEntry.Of(request.Base), request.Base.Index.Value, stateVersion: 0, CancellationToken.None);
+        var result = await InstallSnapshotAsync(
+            Peer.IdOf(request.From),
+            request.Term.Value,
+            LibraryEntry.Of(request.Base),
+            request.Base.Index.Value,
+            stateVersion: 0,
+            CancellationToken.None);
         return ResponseOf(result.Term, result.Value);
     }
 
-    private static RaftResponse ResponseOf(long term, HeartbeatResult result) => new(new TermNumber(term), result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm);
+    private static RaftResponse ResponseOf(long term, HeartbeatResult result) =>
+        new(new TermNumber(term), result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm);
 
     // The library votes only for members of its own list. A lagging voter does not know a new one, which may be the only member that can be elected.
     private ClusterMemberId AnyKnownMember() => Members.FirstOrDefault()?.Id ?? default;

@@ -29,7 +29,11 @@ internal sealed class LibraryEntry(RaftEntry entry, SnapshotMetadata? snapshot =
     /// <summary>Converts any entry, including those that the library creates itself.</summary>
     public static async ValueTask<RaftEntry> Convert<T>(T entry, CancellationToken cancellationToken)
         where T : IRaftLogEntry =>
-        (entry as LibraryEntry)?.Entry ?? new RaftEntry(new TermNumber(entry.Term), entry.IsConfiguration ? EntryKind.Voters : EntryKind.Data, await entry.ToByteArrayAsync(token: cancellationToken));
+        (entry as LibraryEntry)?.Entry
+            ?? new RaftEntry(
+                new TermNumber(entry.Term),
+                entry.IsConfiguration ? EntryKind.Voters : EntryKind.Data,
+                await entry.ToByteArrayAsync(token: cancellationToken));
 
     ValueTask IDataTransferObject.WriteToAsync<TWriter>(TWriter writer, CancellationToken token) => writer.WriteAsync(entry.Payload, null, token);
 }

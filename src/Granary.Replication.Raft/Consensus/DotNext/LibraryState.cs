@@ -66,7 +66,8 @@ internal sealed class LibraryState : WriteAheadLog, IPersistentState
     async ValueTask<long> IPersistentState.IncrementTermAsync(ClusterMemberId member, CancellationToken token) =>
         (await StartCampaign()).Value;
 
-    ValueTask IPersistentState.UpdateTermAsync(long term, bool resetLastVote, CancellationToken token) => new(_log.SaveVote(new TermNumber(term), resetLastVote ? 0 : _log.VotedFor));
+    ValueTask IPersistentState.UpdateTermAsync(long term, bool resetLastVote, CancellationToken token) =>
+        new(_log.SaveVote(new TermNumber(term), resetLastVote ? 0 : _log.VotedFor));
 
     Task IAuditTrail.InitializeAsync(CancellationToken token) => Task.CompletedTask;
 
@@ -110,7 +111,8 @@ internal sealed class LibraryState : WriteAheadLog, IPersistentState
             slice = new LogSlice(null, [new RaftEntry(0, EntryKind.Data, default)]);
         }
 
-        var batch = new LibraryBatch(slice, isPartial: startIndex + slice.Entries.Count <= endIndex) { RequestedEnd = new RaftIndex(endIndex) };
+        var isPartial = startIndex + slice.Entries.Count <= endIndex;
+        var batch = new LibraryBatch(slice, isPartial) { RequestedEnd = new RaftIndex(endIndex) };
         return reader.ReadAsync<LibraryEntry, LibraryBatch>(batch, slice.Snapshot?.Index.Value, token);
     }
 }

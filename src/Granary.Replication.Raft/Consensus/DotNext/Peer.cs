@@ -70,12 +70,17 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         var request = cluster.NewPreVote(new RaftIndex(lastLogIndex), new TermNumber(lastLogTerm));
         var response = await AskForVote(new TermNumber(term), request, token);
         await cluster.LearnFromPreVote(response.Term, response.Committed, token);
-        return new() { Term = response.Term.Value, Value = response.IsAccepted ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower };
+        return new()
+        {
+            Term = response.Term.Value,
+            Value = response.IsAccepted ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower,
+        };
     }
 
     public async Task<Result<bool>> VoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
     {
-        var request = new RaftRequest.Vote(options.MemberId, new TermNumber(term), new RaftIndex(lastLogIndex), new TermNumber(lastLogTerm));
+        var request = new RaftRequest.Vote(
+            options.MemberId, new TermNumber(term), new RaftIndex(lastLogIndex), new TermNumber(lastLogTerm));
         var response = await AskForVote(request.Term, request, token);
         return new() { Term = response.Term.Value, Value = response.IsAccepted };
     }
@@ -107,7 +112,8 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
     public async Task<Result<HeartbeatResult>> InstallSnapshotAsync(
         long term, IRaftLogEntry snapshot, long snapshotIndex, IDataTransferObject configuration, long configurationVersion, CancellationToken token)
     {
-        var response = await Send(new RaftRequest.Snapshot(options.MemberId, new TermNumber(term), ((LibraryEntry)snapshot).Snapshot!), token);
+        var response = await Send(
+            new RaftRequest.Snapshot(options.MemberId, new TermNumber(term), ((LibraryEntry)snapshot).Snapshot!), token);
         _isCatchingUp = true;
         return new() { Term = response.Term.Value, Value = ResultOf(response, snapshot.Term == term, isPartial: true) };
     }

@@ -37,7 +37,9 @@ internal sealed class CleanupWaiters(PublishedViews views, Lock publishing)
     /// Returns a view with no unfinished bulk deletion, for callers that read the families directly. It waits for the deletions in progress. A later deletion
     /// waits for this call, if disk space allows.
     /// </summary>
-    /// <exception cref="Exception">The exception passed to <see cref="Replica.StopBulkDeletions"/>: the unfinished deletions will never finish.</exception>
+    /// <exception cref="Exception">
+    /// The exception passed to <see cref="Replica.StopBulkDeletions"/>: the unfinished deletions will never finish.
+    /// </exception>
     public async ValueTask<ReplicaView> SettledView(CancellationToken cancellationToken)
     {
         var waiter = new TaskCompletionSource<ReplicaView>(TaskCreationOptions.RunContinuationsAsynchronously);

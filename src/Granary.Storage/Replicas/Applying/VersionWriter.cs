@@ -47,7 +47,8 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
         _events.Put(revision, sub, effect.IsDelete, key.Span, effect.PreviousModRevision, _superseded.Written);
         MoveAttachment(key, previous?.Lease ?? 0, effect.KeyValue.Lease);
         Changes.Add(new VersionChange(
-            key, previous is null ? 0 : key.Length + previous.Value.Length, effect.PreviousModRevision, effect.IsDelete ? 0 : key.Length + effect.KeyValue.Value.Length, revision));
+            key, previous is null ? 0 : key.Length + previous.Value.Length, effect.PreviousModRevision,
+            effect.IsDelete ? 0 : key.Length + effect.KeyValue.Value.Length, revision));
 
         if (effect.IsDelete)
         {

@@ -107,13 +107,14 @@ internal sealed class BulkDeletionCursor : IDisposable
             if (_deletion.Deletion.Keys is not null)
             {
                 (_storedModRevision, _storedLease) = KeyValueCodec.ReadModRevisionAndLease(LatestEntry.KeyValueOf(_stored.Value));
-                if (IsLocal(_stored.Key, _storedModRevision, _storedLease))
+                if (IsOwn(_stored.Key, _storedModRevision, _storedLease))
                 {
                     _storedKey = ByteString.CopyFrom(_stored.Key);
                     return;
                 }
             }
-            else if (ReadNewest(_stored.Key[LeaseKey.Length..]) && IsLocal(_stored.Key[LeaseKey.Length..], _storedModRevision, _storedLease))
+            else if (ReadNewest(_stored.Key[LeaseKey.Length..])
+                && IsOwn(_stored.Key[LeaseKey.Length..], _storedModRevision, _storedLease))
             {
                 _storedKey = ByteString.CopyFrom(_stored.Key[LeaseKey.Length..]);
                 return;
@@ -146,7 +147,7 @@ internal sealed class BulkDeletionCursor : IDisposable
         return false;
     }
 
-    private bool IsLocal(ReadOnlySpan<byte> key, long modRevision, long lease) =>
+    private bool IsOwn(ReadOnlySpan<byte> key, long modRevision, long lease) =>
         DeferredBulkDeletion.Find(_deferred, key, modRevision, lease) is >= 0 and var at
         && _deferred[at].Revision == _deletion.Revision && _deferred[at].FirstSub == _deletion.FirstSub;
 }

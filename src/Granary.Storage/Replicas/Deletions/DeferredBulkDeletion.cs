@@ -112,7 +112,9 @@ internal sealed record DeferredBulkDeletion(long Revision, int FirstSub, BulkDel
     public IEnumerable<StoredEvent> Events(IStoreSnapshot snapshot, IReadOnlyList<DeferredBulkDeletion> deferred, EventPosition from)
     {
         var isWithin = from.Revision == Revision && from.Sub > NextSub;
-        using var cursor = isWithin ? new BulkDeletionCursor(this, KeyRange.Successor(from.Before!), snapshot, deferred) : Remaining(snapshot, deferred);
+        using var cursor = isWithin
+            ? new BulkDeletionCursor(this, KeyRange.Successor(from.Before!), snapshot, deferred)
+            : Remaining(snapshot, deferred);
         for (var sub = isWithin ? from.Sub : NextSub; cursor.MoveNext(); sub++)
         {
             yield return new StoredEvent(Revision, sub, true, cursor.Key, cursor.ModRevision);

@@ -170,7 +170,8 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     }
 
     // While a bulk deletion is unfinished, it is unknown how many of its keys each part still contains.
-    public KeyCount Counted(KeyRange keys, long revision) => State.BulkDeletions.Count > 0 ? new KeyCount(0, [keys]) : _counts.Count(keys, revision);
+    public KeyCount Counted(KeyRange keys, long revision) =>
+        State.BulkDeletions.Count > 0 ? new KeyCount(0, [keys]) : _counts.Count(keys, revision);
 
     public void Remember(KeyRange keys, long revision, IReadOnlyList<CountedPart> parts)
     {

@@ -38,7 +38,7 @@ public sealed record RocksStoreOptions
         }
     }
 
-    /// <summary>Bytes of one table of a <see cref="Lagging.WriteBufferStore"/> in front of the store.</summary>
+    /// <summary>Bytes of one table of a <see cref="WriteBuffer.WriteBufferStore"/> in front of the store.</summary>
     public int TableBytes { get; init; } = MaxTableBytes;
 
     /// <summary>Bytes of written data held in memory before it goes to files.</summary>
