@@ -3,12 +3,23 @@ using Granary.TestSupport;
 
 namespace Granary.Server.Tests.Conventions;
 
-/// <summary>The links between the repository's Markdown files.</summary>
+/// <summary>The links between the repository's Markdown files, and the names of code in them.</summary>
 public sealed partial class DocumentationTests
 {
     // Build output and fetched packages.
     private static readonly string[] SkippedFolders =
         ["bin", "obj", "node_modules", "dist", "artifacts", "TestResults", "BenchmarkDotNet.Artifacts"];
+
+    private static readonly string[] SourceExtensions =
+        [".cs", ".csproj", ".props", ".proto", ".ts", ".tsx", ".yaml", ".yml", ".service"];
+
+    // Names of other software that the manual mentions, and the code does not use.
+    private static readonly string[] ForeignNames =
+    [
+        "AddActivityPropagation", "AddServiceDefaults", "CsCheck_Seed", "ExpiredObjectDeleteMarker", "IStreamSubscriptionManager",
+        "NoncurrentVersionExpiration", "ProtectKeysWithCertificate", "QueryPerformanceCounter", "ReadWritePaths",
+        "StreamSubscriptionStartPosition",
+    ];
 
     [Fact]
     public void Every_relative_link_points_to_an_existing_file_and_heading()
@@ -23,8 +34,39 @@ public sealed partial class DocumentationTests
         Assert.True(broken.Count == 0, $"Broken links:\n{string.Join('\n', broken)}");
     }
 
-    private static IEnumerable<string> Pages(string folder) =>
-        Directory.EnumerateFiles(folder, "*.md").Concat(Directory.EnumerateDirectories(folder).Where(IsSearched).SelectMany(Pages));
+    [Fact]
+    public void Every_type_and_member_that_the_manual_names_exists()
+    {
+        var known = Files(Repository.Root)
+            .Where(static file => SourceExtensions.Contains(Path.GetExtension(file)))
+            .SelectMany(NamesIn)
+            .Concat(ForeignNames)
+            .ToHashSet();
+
+        // The changelog also describes earlier releases.
+        var named = (
+            from page in Pages(Repository.Root)
+            where Path.GetFileName(page) != "CHANGELOG.md"
+            from code in InlineCode().Matches(WithoutCodeBlocks(page))
+            from name in CodeName().Match(code.Value).Groups["name"].Captures
+            select (Page: Path.GetRelativePath(Repository.Root, page), Name: name.Value)).ToList();
+        Assert.Contains(named, static one => one.Name == "KeyRangeGrain");
+
+        var unknown = named.Where(one => !known.Contains(one.Name)).Distinct().ToList();
+        Assert.True(unknown.Count == 0, $"Names that are not in the code:\n{string.Join('\n', unknown)}");
+    }
+
+    // Comments do not count, because they can be as outdated as a page.
+    private static IEnumerable<string> NamesIn(string file)
+    {
+        var code = Comment().Replace(File.ReadAllText(file), "");
+        return Identifier().Matches($"{Path.GetRelativePath(Repository.Root, file)} {code}").Select(static match => match.Value);
+    }
+
+    private static IEnumerable<string> Pages(string folder) => Files(folder).Where(static file => Path.GetExtension(file) == ".md");
+
+    private static IEnumerable<string> Files(string folder) =>
+        Directory.EnumerateFiles(folder).Concat(Directory.EnumerateDirectories(folder).Where(IsSearched).SelectMany(Files));
 
     private static bool IsSearched(string folder)
     {
@@ -68,6 +110,16 @@ public sealed partial class DocumentationTests
 
     [GeneratedRegex(@"`[^`]*`")]
     private static partial Regex InlineCode();
+
+    // Such as `Replica`, `Replica.View()` or `Placement/GrainHomes`.
+    [GeneratedRegex(@"^`(?:(?<name>[A-Z]\w*[a-z]\w*\b)[./]?)+(?:[(<].*)?`$")]
+    private static partial Regex CodeName();
+
+    [GeneratedRegex(@"\b[A-Z]\w+")]
+    private static partial Regex Identifier();
+
+    [GeneratedRegex(@"(?<!:)//.*")]
+    private static partial Regex Comment();
 
     [GeneratedRegex(@"\]\(([^)\s]+)[^)]*\)")]
     private static partial Regex Link();

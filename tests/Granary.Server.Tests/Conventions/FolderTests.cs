@@ -13,7 +13,8 @@ public sealed partial class FolderTests
         var uses = projects.SelectMany(UsesIn).ToList();
         var pairs = uses.Select(static use => (use.From, use.To)).ToHashSet();
         Assert.NotEmpty(uses);
-        Assert.Equal("", string.Join('\n', uses.Where(use => pairs.Contains((use.To, use.From))).Distinct()));
+        var mutual = uses.Where(use => pairs.Contains((use.To, use.From))).Distinct().ToList();
+        Assert.True(mutual.Count == 0, $"Folders that depend on each other:\n{string.Join('\n', mutual)}");
     }
 
     // A file uses a type if it names it, has its namespace in scope, and declares no member of that name.
