@@ -77,6 +77,9 @@ public sealed class RaftPeerTests : RaftTest
         await servers[0].StartAgain(Cancellation);
         await WriteHosts("127.0.0.2");
         await Logs(servers[0], "no longer resolves to 127.0.0.1");
+
+        // The .NET client reports a connection that it opens while the server stops as an internal error.
+        await Eventually.Holds("the server has restarted", () => Task.FromResult(HasRestarted(servers[0].Log)), Extended, Cancellation);
         await Write(servers[0], "b");
 
         await servers[0].Kill(Cancellation);
@@ -84,6 +87,8 @@ public sealed class RaftPeerTests : RaftTest
         await servers[0].StartAgain(Cancellation);
         await servers[1].Kill(Cancellation);
         await AssertEqualReplicas(servers[0], servers[2]);
+
+        static bool HasRestarted(string log) => log.Split("no longer resolves")[^1].Contains("ready to serve", StringComparison.Ordinal);
 
         static string UrlOf(Server server) => $"http://{server.MemberName}.test:{new Uri(server.PeerAddress).Port}";
 
