@@ -100,7 +100,12 @@ public sealed class LastReleaseTests : RaftTest
 
         var (kv, bytes) = (new KV.KVClient(server.Channel), ByteString.CopyFromUtf8($"{key}/leased"));
         var txn = new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = bytes, Lease = LeaseId } } } };
-        Assert.True((await Retried(async () => await kv.TxnAsync(txn, Options))).Succeeded);
+        using (var watch = await OpenWatch.Start(server, bytes.ToStringUtf8()))
+        {
+            var committed = await Retried(async () => await kv.TxnAsync(txn, Options));
+            Assert.True(committed.Succeeded);
+            Assert.Contains(committed.Header.Revision, await watch.RevisionsThrough(committed.Header.Revision));
+        }
 
         var leases = new Lease.LeaseClient(server.Channel);
         var timeToLive = new LeaseTimeToLiveRequest { ID = LeaseId, Keys = true };
