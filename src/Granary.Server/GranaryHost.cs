@@ -60,7 +60,7 @@ public sealed class GranaryHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(args);
         ArgumentNullException.ThrowIfNull(configureSilo);
-        if (ProcessLimits.NoSpaceReason() is { } shortage)
+        if (ProcessLimits.Check() is { } shortage)
         {
             ProcessLimits.Report(shortage, args);
             return Task.FromResult(1);
@@ -90,7 +90,7 @@ public sealed class GranaryHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(settings);
         ArgumentNullException.ThrowIfNull(configureSilo);
-        if (ProcessLimits.NoSpaceReason() is { } shortage)
+        if (ProcessLimits.Check() is { } shortage)
         {
             throw new InvalidOperationException(shortage);
         }

@@ -4,7 +4,7 @@ using Granary.Server;
 using Granary.Settings;
 using Microsoft.Extensions.Hosting.WindowsServices;
 
-if (ProcessLimits.NoSpaceReason() is { } shortage)
+if (ProcessLimits.Check() is { } shortage)
 {
     ProcessLimits.Report(shortage, args);
     return 1;

@@ -37,7 +37,7 @@ internal static class ProcessLimits
     public static int FilesForStore => (int)Math.Clamp(OpenFiles / 8, MinStoreFiles, MaxStoreFiles);
 
     /// <summary>Describes the insufficient limit and how to raise it; null if all limits are sufficient.</summary>
-    public static string? NoSpaceReason()
+    public static string? Check()
     {
         var files = SystemLimits.OpenFiles;
         if (files < LeastFiles)

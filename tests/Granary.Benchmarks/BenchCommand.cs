@@ -39,7 +39,7 @@ internal static class BenchCommand
         CompareCommand.CreateLateness(),
         CompareCommand.CreateBudget(),
         CompareCommand.CreateClient(),
-        CompareCommand.CreateInCluster(),
+        CompareCommand.CreateInProcess(),
         CompareCommand.CreateOrleans(),
         StreamsCommand.Create(),
         TestServerCommand.Create(),

@@ -213,11 +213,11 @@ internal static class CompareCommand
         });
     }
 
-    public static Command CreateInCluster()
+    public static Command CreateInProcess()
     {
         var rounds = RoundsOption();
         return MeasuringCommand.Create("in-cluster", "Compare the in-process client with a gRPC client on loopback.", [rounds], (parsed, quick, report, cancellationToken) =>
-            new InClusterComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
+            new InProcessComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
     }
 
     public static Command CreateOrleans()

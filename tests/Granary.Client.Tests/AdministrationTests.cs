@@ -174,7 +174,7 @@ public sealed class AdministrationTests
     [Fact]
     public async Task Within_the_cluster_there_is_what_an_operator_does()
     {
-        await using var client = InClusterServer.Shared!.Client;
+        await using var client = InProcessServer.Shared!.Client;
         var administration = client.Administration;
         var kept = (await client.PutAsync("operated", "1", cancellationToken: Cancellation)).Revision;
         var hash = await administration.HashKeysAsync(kept, Cancellation);

@@ -14,8 +14,8 @@ public abstract class ClientTest(BothServers servers)
 
     protected GranaryClient To(Way way) => way switch
     {
-        Way.InCluster => InClusterServer.Shared!.Client,
-        Way.OrleansClient => InClusterServer.Shared!.OrleansClient,
+        Way.InProcess => InProcessServer.Shared!.Client,
+        Way.OrleansClient => InProcessServer.Shared!.OrleansClient,
         _ => To(way == Way.Etcd ? Product.Etcd : Product.Granary),
     };
 

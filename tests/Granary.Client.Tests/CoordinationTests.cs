@@ -6,7 +6,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_lock_has_one_holder_at_a_time_and_a_fencing_revision_that_grows(Way way)
     {
@@ -29,7 +29,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task Trying_a_held_lock_does_not_wait_and_a_canceled_waiter_leaves_the_queue(Way way)
     {
@@ -78,7 +78,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_lost_lock_reports_its_loss_and_a_waiter_without_a_lease_fails(Way way)
     {
@@ -101,7 +101,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task An_election_has_one_leader_that_all_observers_see(Way way)
     {

@@ -8,7 +8,7 @@ public sealed class FollowingTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task Each_state_is_that_of_its_revision(Way way)
     {

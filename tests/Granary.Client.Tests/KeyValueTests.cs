@@ -8,7 +8,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_put_key_is_readable_until_it_is_deleted(Way way)
     {
@@ -35,7 +35,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_range_is_read_by_every_option(Way way)
     {
@@ -75,7 +75,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task Pages_are_all_of_one_revision(Way way)
     {
@@ -112,7 +112,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_rejection_has_the_error_text_of_the_server(Way way)
     {
@@ -132,7 +132,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_value_larger_than_a_message_of_grpc_by_default_comes_back(Way way)
     {
@@ -153,7 +153,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_canceled_call_ends_with_a_cancellation(Way way)
     {

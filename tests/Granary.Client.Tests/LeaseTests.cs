@@ -10,7 +10,7 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_lease_is_renewed_and_ends_with_its_keys(Way way)
     {
@@ -42,7 +42,7 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_lease_that_another_client_revokes_is_lost(Way way)
     {

@@ -6,7 +6,7 @@ public sealed class TxnTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task Every_condition_holds_when_it_is_true_and_not_otherwise(Way way)
     {
@@ -40,7 +40,7 @@ public sealed class TxnTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task One_branch_runs_atomically_and_is_reported(Way way)
     {

@@ -12,7 +12,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_watch_delivers_past_and_live_events(Way way)
     {
@@ -32,7 +32,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_watch_without_a_start_revision_reports_its_creation(Way way)
     {
@@ -52,7 +52,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task Kinds_that_are_not_asked_for_are_left_out(Way way)
     {
@@ -69,7 +69,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_fragmented_revision_is_delivered_whole(Way way)
     {
@@ -108,7 +108,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [Theory]
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
-    [InlineData(Way.InCluster)]
+    [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
     public async Task A_canceled_watch_ends_with_a_cancellation(Way way)
     {

@@ -10,7 +10,7 @@ public enum Way
     Granary,
 
     /// <summary>The in-process Granary, from its own silo.</summary>
-    InCluster,
+    InProcess,
 
     /// <summary>The in-process Granary, from an Orleans client that connects to its gateway.</summary>
     OrleansClient,

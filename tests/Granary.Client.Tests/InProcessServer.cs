@@ -3,17 +3,17 @@ extern alias program;
 using Microsoft.Extensions.DependencyInjection;
 using program::Granary.Server;
 
-[assembly: AssemblyFixture(typeof(Granary.Client.Tests.InClusterServer))]
+[assembly: AssemblyFixture(typeof(Granary.Client.Tests.InProcessServer))]
 
 namespace Granary.Client.Tests;
 
 /// <summary>An in-process Granary that the tests share. Each test uses its own keys.</summary>
-public sealed class InClusterServer : IAsyncLifetime
+public sealed class InProcessServer : IAsyncLifetime
 {
     private GranaryHost? _host;
     private OrleansClientHost? _orleans;
 
-    public static InClusterServer? Shared { get; private set; }
+    public static InProcessServer? Shared { get; private set; }
 
     /// <summary>The in-process client. Disposing it has no effect.</summary>
     public GranaryClient Client => (GranaryClient)_host!.Services.GetRequiredService<IGranaryClient>();

@@ -9,7 +9,7 @@ using program::Granary.Server;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>Compares the in-process client with a gRPC client over loopback, alternating, both in the server's process.</summary>
-internal sealed class InClusterComparison(CompareOptions options, Report report)
+internal sealed class InProcessComparison(CompareOptions options, Report report)
 {
     private const int Callers = 100;
 
