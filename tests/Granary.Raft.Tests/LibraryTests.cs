@@ -54,12 +54,12 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
     }
 
     [Fact]
-    public void Only_the_Library_folder_names_DotNext()
+    public void Only_the_DotNext_folder_names_the_library()
     {
         var project = new DirectoryInfo(Path.Combine(Repository.Root, "src", "Granary.Replication.Raft"));
         var users = project.EnumerateFiles("*.cs", SearchOption.AllDirectories)
             .Where(static file => File.ReadAllText(file.FullName).Contains("DotNext.", StringComparison.Ordinal));
-        Assert.Equal(["Library"], users.Select(static file => file.Directory!.Name).Distinct());
+        Assert.Equal(["DotNext"], users.Select(static file => file.Directory!.Name).Distinct());
     }
 
     [Fact]
