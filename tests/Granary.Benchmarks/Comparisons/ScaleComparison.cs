@@ -28,7 +28,7 @@ internal sealed class ScaleComparison(CompareOptions options, Report report)
         await using var with = await Start(Comparison.Keys, cancellationToken);
         using var connection = new Connection(with.Endpoint);
         var streams = await Watchers.Open(connection, Streams, WatchersOfStream, static i => ByteString.CopyFromUtf8($"idle{i}"), cancellationToken);
-        var work = Puts with { Title = $"{Puts.Title}: {Streams * WatchersOfStream:N0} idle watchers against none", RateTarget = 0.95 };
+        var work = Puts with { Title = $"{Puts.Title}: {Streams * WatchersOfStream:N0} idle watchers against none", RateTarget = 0.97 };
         await Compare(work, without, with, cancellationToken);
         streams.ForEach(static stream => stream.Dispose());
     }
