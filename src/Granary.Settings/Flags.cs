@@ -46,7 +46,9 @@ internal static class Flags
                 (o, v) => o with { AdvertiseClientUrls = FlagValues.Urls(v) }),
             new("listen-client-http-urls", "URL,...", "URLs to listen on for HTTP requests. If set, --listen-client-urls serves only gRPC (default: none).",
                 (o, v) => o with { ListenClientHttpUrls = [.. FlagValues.List(v).Select(ListenUrl.Parse)] }),
-            new("max-connections", "N", "Maximum number of client connections. At the limit, connections that have sent no data are closed first (default: the open file limit minus 800).",
+            new("max-connections", "N",
+                "Maximum number of client connections. At the limit, connections that have sent no data are closed first " +
+                "(default: the open file limit minus 800; above 4096 files, minus about an eighth, and at most 16672).",
                 (o, v) => o with { MaxConnections = FlagValues.PositiveInt(v) }, IsOwn: true),
             new("max-concurrent-streams", "N", "Maximum number of concurrent calls on one connection; 0 for no limit (default: 10000).",
                 (o, v) => o with { MaxConcurrentStreams = (uint)FlagValues.Limit(v, int.MaxValue) }),

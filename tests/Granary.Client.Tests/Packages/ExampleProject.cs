@@ -49,7 +49,10 @@ internal sealed class ExampleProject : IDisposable
     public string Folder { get; } = Directory.CreateTempSubdirectory("granary-package-").FullName;
 
     /// <summary>Returns a code block of the README, counting those of one language from 0.</summary>
-    public string CodeBlock(string language, int index = 0) => _readme.Split($"```{language}")[index + 1].Split("```")[0];
+    public string CodeBlock(string language, int index = 0) => CodeBlocks(_readme, language).ElementAt(index);
+
+    public static IEnumerable<string> CodeBlocks(string page, string language) =>
+        page.Split($"```{language}").Skip(1).Select(static rest => rest.Split("```")[0]);
 
     public void Write(string file, string text) => File.WriteAllText(Path.Combine(Folder, file), text);
 

@@ -90,6 +90,62 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     }
 
     [Fact]
+    public async Task Every_program_in_the_manual_compiles()
+    {
+        var pages = Directory.GetFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories).Append("README.md");
+        var programs = pages.SelectMany(ProgramsIn).Distinct().ToList();
+        Assert.NotEmpty(programs);
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
+        foreach (var program in programs)
+        {
+            project.Write("example.cs", program);
+            await project.Build();
+        }
+    }
+
+    [Fact]
+    public async Task The_example_of_a_subscription_keeps_its_copy_across_a_kill()
+    {
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
+        project.Write("example.cs", ProgramsIn("docs/dotnet/streams.md").First());
+        await using var server = Server.NotStarted(Product.Granary);
+        server.Program = await project.Build();
+        await server.StartAgain(Cancellation);
+        await using var client = new GranaryClient(server.Address);
+        await client.PutAsync("config/a", "1", cancellationToken: Cancellation);
+        await client.PutAsync("config/b", "2", cancellationToken: Cancellation);
+        await AwaitCopy("1", "2");
+
+        await client.DeleteAsync("config/a", cancellationToken: Cancellation);
+        await server.Kill(Cancellation);
+        await server.StartAgain(Cancellation);
+        await AwaitCopy("2");
+        await client.PutAsync("config/c", "3", cancellationToken: Cancellation);
+        await AwaitCopy("2", "3");
+
+        Task AwaitCopy(params string[] values) => Eventually.Holds(
+            $"the copy has {string.Join(", ", values)}",
+            async () => (await client.RangeAsync(KeyRange.Prefix("copy/"), cancellationToken: Cancellation)).KeyValues
+                .Select(static copy => copy.Value.ToString()).SequenceEqual(values),
+            Generous,
+            Cancellation);
+    }
+
+    [Fact]
+    public async Task The_first_grain_of_the_README_is_activated_by_its_key()
+    {
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
+        project.Write("example.cs", ProgramsIn("README.md").Last());
+        await using var server = Server.NotStarted(Product.Granary);
+        server.Program = await project.Build();
+        await server.StartAgain(Cancellation);
+        await using var client = new GranaryClient(server.Address);
+        var put = await client.PutAsync("jobs/17", "resize", cancellationToken: Cancellation);
+        var line = $"job 17 changed at revision {put.Revision}";
+        await Eventually.Holds(line, () => Task.FromResult(server.Log.Contains(line, StringComparison.Ordinal)), Generous, Cancellation);
+    }
+
+    [Fact]
     public async Task The_TLS_example_of_the_Orleans_client_connects_only_if_the_system_trusts_the_CA()
     {
         using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client", "Microsoft.Orleans.Connections.Security");
@@ -193,4 +249,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         await service.Terminate();
         await appHost.Terminate();
     }
+
+    private static IEnumerable<string> ProgramsIn(string page) =>
+        ExampleProject.CodeBlocks(File.ReadAllText(Path.Combine(Repository.Root, page)), "csharp");
 }

@@ -17,8 +17,7 @@ public sealed partial class DocumentationTests
     private static readonly string[] ForeignNames =
     [
         "AddActivityPropagation", "AddServiceDefaults", "CsCheck_Seed", "ExpiredObjectDeleteMarker", "IStreamSubscriptionManager",
-        "NoncurrentVersionExpiration", "ProtectKeysWithCertificate", "QueryPerformanceCounter", "ReadWritePaths",
-        "StreamSubscriptionStartPosition",
+        "NoncurrentVersionExpiration", "ProtectKeysWithCertificate", "QueryPerformanceCounter", "StreamSubscriptionStartPosition",
     ];
 
     [Fact]

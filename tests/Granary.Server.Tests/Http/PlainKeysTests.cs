@@ -39,12 +39,14 @@ public sealed class PlainKeysTests : IAsyncLifetime
         File.Delete(_audit);
     }
 
-    [Fact]
-    public async Task The_guides_commands_print_what_it_shows()
+    [Theory]
+    [InlineData("README.md", 3)]
+    [InlineData("docs/guides/keys-over-http.md", 8)]
+    public async Task The_commands_of_a_page_print_what_it_shows(string path, int commands)
     {
-        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs/guides/keys-over-http.md"), Cancellation);
+        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, path), Cancellation);
         var steps = page.Split("```console\n").Skip(1).SelectMany(static block => ("\n" + block.Split("```")[0]).Split("\n$ ").Skip(1)).ToList();
-        Assert.Equal(8, steps.Count);
+        Assert.Equal(commands, steps.Count);
         var curl = await Repository.Tool("get-curl", Cancellation);
         foreach (var lines in steps.Select(static step => step.Split('\n')))
         {
