@@ -113,12 +113,12 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     public async Task A_canceled_watch_ends_with_a_cancellation(Way way)
     {
         await using var client = To(way);
-        using var patience = new CancellationTokenSource();
-        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, patience.Token)
+        using var timeout = new CancellationTokenSource();
+        await using var updates = client.WatchAsync(Prefix, new WatchOptions { ReportProgress = true }, timeout.Token)
             .GetAsyncEnumerator(Cancellation);
         Assert.True(await updates.MoveNextAsync());
         var waiting = updates.MoveNextAsync().AsTask();
-        await patience.CancelAsync();
+        await timeout.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
     }
 

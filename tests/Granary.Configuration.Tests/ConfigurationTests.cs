@@ -79,7 +79,7 @@ public sealed class ConfigurationTests
             Generous,
             Cancellation);
         await client.PutAsync("config/b", "3", cancellationToken: Cancellation);
-        await Eventually.Holds("it goes on", () => Task.FromResult(configuration.Root["b"] == "3"), Generous, Cancellation);
+        await Eventually.Holds("it resumes", () => Task.FromResult(configuration.Root["b"] == "3"), Generous, Cancellation);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class ConfigurationTests
         }));
         Assert.Null(configuration.Root["a"]);
         using var registration = configuration.Root.GetReloadToken().RegisterChangeCallback(static _ => throw new InvalidOperationException("A handler."), null);
-        await Eventually.Holds("it is told of", () => Task.FromResult(Told<GranaryException>()), Generous, Cancellation);
+        await Eventually.Holds("it is reported", () => Task.FromResult(Told<GranaryException>()), Generous, Cancellation);
 
         await server.StartAgain(Cancellation);
         await using var client = new GranaryClient(server.Address);

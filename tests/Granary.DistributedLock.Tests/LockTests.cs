@@ -110,7 +110,8 @@ public sealed class LockTests(BothServers servers)
             .AcquireAsync(cancellationToken: Cancellation);
         Assert.False(lost.HandleLostToken.IsCancellationRequested);
         await client.RevokeLeaseAsync((await client.GetAsync(lost.Key, Cancellation))!.LeaseId, Cancellation);
-        await Eventually.Holds("it is told", () => Task.FromResult(lost.HandleLostToken.IsCancellationRequested), Generous, Cancellation);
+        await Eventually.Holds(
+            "it is notified", () => Task.FromResult(lost.HandleLostToken.IsCancellationRequested), Generous, Cancellation);
     }
 
     [Theory]

@@ -96,7 +96,7 @@ public sealed class CertificateTests : IDisposable
         return FuzzRun.Try(
             "certificates of clients",
             inputs: 500,
-            mutator => new FuzzInput("Objection", mutator.OneIn(20) ? good.RawData : mutator.Mutate(good.RawData)),
+            mutator => new FuzzInput("Error", mutator.OneIn(20) ? good.RawData : mutator.Mutate(good.RawData)),
             input =>
             {
                 X509Certificate2 certificate;

@@ -29,7 +29,7 @@ public sealed class GranaryStreamTests(BothServers servers)
         await grain.Follow(_prefix + "a/", first);
         await grain.Follow(_prefix + "c/", second);
         var third = (await client.DeleteAsync(KeyRange.Prefix(_prefix), cancellationToken: Cancellation)).Revision;
-        await Eventually.Holds("all is told", async () => (await grain.Notes()).Count == 4, Generous, Cancellation);
+        await Eventually.Holds("all events arrive", async () => (await grain.Notes()).Count == 4, Generous, Cancellation);
         Assert.Equal(
             new[] { $"{first} {_prefix}a/1 {_prefix}a/2", $"{second} {_prefix}c/1", $"{third} {_prefix}a/1 {_prefix}a/2", $"{third} {_prefix}c/1" }.Order(StringComparer.Ordinal),
             (await grain.Notes()).Order(StringComparer.Ordinal));
@@ -60,7 +60,7 @@ public sealed class GranaryStreamTests(BothServers servers)
             }
         }
 
-        await Eventually.Holds("all is told", async () => (await grain.Notes()).Count >= Changes, Generous, Cancellation);
+        await Eventually.Holds("all events arrive", async () => (await grain.Notes()).Count >= Changes, Generous, Cancellation);
         Assert.Equal(expected, await grain.Notes());
         Assert.Equal(3, await grain.Activations());
         await silo.StopAsync(Cancellation);
@@ -82,7 +82,7 @@ public sealed class GranaryStreamTests(BothServers servers)
 
         await silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IPausedGrain>("paused").Resume();
         await pause;
-        await Eventually.Holds("all is told", async () => (await grain.Notes()).Count == 100, Generous, Cancellation);
+        await Eventually.Holds("all events arrive", async () => (await grain.Notes()).Count == 100, Generous, Cancellation);
         Assert.DoesNotContain(await grain.Notes(), note => note.EndsWith("within a call", StringComparison.Ordinal));
         await silo.StopAsync(Cancellation);
     }
@@ -100,16 +100,16 @@ public sealed class GranaryStreamTests(BothServers servers)
         await client.CompactAsync(last, cancellationToken: Cancellation);
         var late = Grain(silo, "late");
         await late.Follow("a", 1);
-        await Eventually.Holds("it is told", async () => (await late.Notes()) is [nameof(CompactedException)], Generous, Cancellation);
+        await Eventually.Holds("it is notified", async () => (await late.Notes()) is [nameof(CompactedException)], Generous, Cancellation);
 
         var follower = Grain(silo, "follower");
         await follower.Follow("b", last + 1);
         await client.PutAsync("b", "1", cancellationToken: Cancellation);
-        await Eventually.Holds("it is told", async () => (await follower.Notes()).Count == 1, Generous, Cancellation);
+        await Eventually.Holds("it is notified", async () => (await follower.Notes()).Count == 1, Generous, Cancellation);
         await server.Kill(Cancellation);
         await server.StartAgain(Cancellation);
         await client.PutAsync("b", "2", cancellationToken: Cancellation);
-        await Eventually.Holds("it is told again", async () => (await follower.Notes()).Count == 2, Generous, Cancellation);
+        await Eventually.Holds("it is notified again", async () => (await follower.Notes()).Count == 2, Generous, Cancellation);
         await silo.StopAsync(Cancellation);
     }
 
