@@ -39,10 +39,10 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
             Assert.NotNull(held);
             Assert.Null(await client.TryLockAsync(Prefix, cancellationToken: Cancellation));
 
-            using var patience = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-            var waiting = client.LockAsync(Prefix, TimeSpan.FromMinutes(10), patience.Token);
+            using var canceling = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+            var waiting = client.LockAsync(Prefix, TimeSpan.FromMinutes(10), canceling.Token);
             await Eventually.Holds("it waits", async () => (await Waiting()) == 2, Generous, Cancellation);
-            await patience.CancelAsync();
+            await canceling.CancelAsync();
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
             await Eventually.Holds("it has left, long before its lease ends", async () => await Waiting() == 1, Generous, Cancellation);
         }

@@ -158,8 +158,8 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     public async Task A_canceled_call_ends_with_a_cancellation(Way way)
     {
         await using var client = To(way);
-        using var patience = new CancellationTokenSource();
-        await patience.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.GetAsync(Prefix, patience.Token));
+        using var canceling = new CancellationTokenSource();
+        await canceling.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.GetAsync(Prefix, canceling.Token));
     }
 }
