@@ -204,10 +204,9 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
             return true;
         }
 
-        var isFenced = evaluation.Origins?.Any(origin => IsFenced(origin.Process, origin.Sequence)) is true;
-        var haveLeasesChanged = !_leases.IsUnchanged(evaluation.Leases, batch.EvaluatedAt);
-        var exceedsQuota = evaluation.Quotas?.Fits(UsageOf) is false;
-        return isFenced || haveLeasesChanged || exceedsQuota;
+        return evaluation.Origins?.Any(origin => IsFenced(origin.Process, origin.Sequence)) is true
+            || !_leases.IsUnchanged(evaluation.Leases, batch.EvaluatedAt)
+            || evaluation.Quotas?.Fits(UsageOf) is false;
     }
 
     private EtcdError? Check(LogRecord record) => record switch

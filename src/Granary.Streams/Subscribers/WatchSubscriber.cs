@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Feed;
 using Granary.Streams.Reading;
@@ -14,7 +13,7 @@ namespace Granary.Streams.Subscribers;
 /// </remarks>
 internal sealed class WatchSubscriber(Replica replica, WatchStreamMetrics metrics) : ISubscriber
 {
-    private readonly ConcurrentDictionary<Guid, FeedReader> _readers = new();
+    private Reading? _current;
 
     public string Name => "the watch hub";
 
@@ -26,16 +25,12 @@ internal sealed class WatchSubscriber(Replica replica, WatchStreamMetrics metric
             throw new InvalidOperationException($"Only {Name} subscribes to {stream}. For all keys, use CommitStream.OfPrefix(\"\").");
         }
 
-        // A silo has one hub, so an earlier reader belongs to an activation that failed before it could unsubscribe.
-        foreach (var earlier in _readers.Keys)
-        {
-            End(earlier);
-        }
-
         // One read of history is far cheaper than a gap, which would send every watcher to catch up.
         var id = Guid.NewGuid();
         var reader = new FeedReader(replica.Feed, from ?? replica.State.Revision + 1, filter) { History = replica };
-        _readers[id] = reader;
+
+        // A silo has one hub, so an earlier reader belongs to an activation that failed before it could unsubscribe.
+        Interlocked.Exchange(ref _current, new Reading(id, reader))?.Reader.Dispose();
         reader.Start(commits => Deliver(hub, commits), exception => hub.OnErrorAsync(exception).Ignore(), TaskScheduler.Current);
         return Task.FromResult(id);
     }
@@ -44,20 +39,16 @@ internal sealed class WatchSubscriber(Replica replica, WatchStreamMetrics metric
 
     public Task Unsubscribe(StreamId stream, Guid id)
     {
-        End(id);
+        if (_current is { } reading && reading.Id == id && Interlocked.CompareExchange(ref _current, null, reading) == reading)
+        {
+            reading.Reader.Dispose();
+        }
+
         return Task.CompletedTask;
     }
 
     // Only the hub has its handle, so that no other caller can end its subscription.
     public Task<IEnumerable<Guid>> List(StreamId stream) => Task.FromResult<IEnumerable<Guid>>([]);
-
-    private void End(Guid id)
-    {
-        if (_readers.TryRemove(id, out var reader))
-        {
-            reader.Dispose();
-        }
-    }
 
     private Task Deliver(IAsyncBatchObserver<Commit> hub, Commit[] commits)
     {
@@ -65,4 +56,6 @@ internal sealed class WatchSubscriber(Replica replica, WatchStreamMetrics metric
         var items = Array.ConvertAll(commits, static commit => new SequentialItem<Commit>(commit, new RevisionToken(commit.Revision)));
         return hub.OnNextAsync(items);
     }
+
+    private sealed record Reading(Guid Id, FeedReader Reader);
 }
