@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using Orleans.Runtime;
 
 namespace Granary.Replication.Postgres;
@@ -35,7 +34,7 @@ internal static class DeadSilos
                 var isNamesake = entry.SiloName == self.Name;
                 if (!probes.TryGetValue(entry.SiloAddress, out var accepts) && (isNamesake || DateTime.UtcNow - entry.IAmAliveTime > heartbeatTimeout / 2))
                 {
-                    accepts = probes[entry.SiloAddress] = AcceptsConnection(entry.SiloAddress, heartbeatTimeout);
+                    accepts = probes[entry.SiloAddress] = SiloPorts.AcceptsConnection(entry.SiloAddress.Endpoint, heartbeatTimeout);
                 }
 
                 var isSilent = watched > heartbeatTimeout;
@@ -63,20 +62,5 @@ internal static class DeadSilos
             && (entry.SiloName == self.Name
                 ? entry.Status != SiloStatus.Dead
                 : entry.Status == SiloStatus.Active && options.FailsOverGrains);
-    }
-
-    private static async Task<bool> AcceptsConnection(SiloAddress silo, TimeSpan timeout)
-    {
-        using var deadline = new CancellationTokenSource(timeout);
-        try
-        {
-            using var socket = new Socket(silo.Endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-            await socket.ConnectAsync(silo.Endpoint, deadline.Token);
-            return true;
-        }
-        catch (Exception exception) when (exception is SocketException or OperationCanceledException)
-        {
-            return false;
-        }
     }
 }

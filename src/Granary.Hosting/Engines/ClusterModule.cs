@@ -8,6 +8,7 @@ using Granary.Hosting.Metrics;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Replication.Transitions;
+using Granary.Settings;
 using Granary.Streams;
 using Orleans.Configuration;
 
@@ -31,6 +32,11 @@ internal abstract class ClusterModule(ServerContext server, PeerNetwork network)
         services.AddSingleton(provider => CreateSiloMiddleware(provider.GetRequiredService<PeerTraffic>()));
         services.AddSingleton(new GrainDemand(_engine.WaitForApplication()));
         services.AddGranaryReplication(_roles, _engine);
+        if (Server.FailsOverGrains)
+        {
+            services.AddSingleton(provider => ActivatorUtilities.CreateInstance<ExitedSilos>(provider, Options.Engine == Engine.Postgres));
+            services.AddHostedService(static provider => provider.GetRequiredService<ExitedSilos>());
+        }
     }
 
     public override async Task AddSiloMembership(IServiceCollection services, CancellationToken cancellationToken)
