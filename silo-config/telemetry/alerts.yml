@@ -113,6 +113,30 @@ groups:
           summary: "{{ $value }} writes are queued at {{ $labels.instance }}."
           description: "At 5000, further writes are rejected with 'too many requests'."
 
+      - alert: GranarySubscriberLag
+        # Kubernetes compacts by itself, and retains five minutes.
+        expr: granary_subscription_lag_seconds > 120
+        labels: { severity: warning }
+        annotations:
+          summary: "A subscriber of type {{ $labels.grain_type }} lags by {{ $value | humanizeDuration }}."
+          description: "`granary streams` shows the grain and its last error."
+
+      - alert: GranarySubscriberNearCompaction
+        expr: >-
+          granary_subscription_lag_seconds / on (job, instance) group_left () (granary_compaction_retention_seconds > 0) > 0.5
+          or granary_subscription_lag_revisions / on (job, instance) group_left () (granary_compaction_retention_revisions > 0) > 0.5
+        labels: { severity: critical }
+        annotations:
+          summary: "A subscriber of type {{ $labels.grain_type }} lags by {{ $value | humanizePercentage }} of the retained history."
+          description: "At 100%, a compaction removes its events. Fix its handler, skip the revision with `granary streams skip`, or retain more history."
+
+      - alert: GranarySubscriberGap
+        expr: increase(granary_subscription_gaps_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A compaction has overtaken a subscriber of type {{ $labels.grain_type }}."
+          description: "It may have missed events, unless its error handler reads the keys again."
+
       - alert: GranaryBackupLag
         expr: granary_backup_lag_seconds > granary_backup_interval_seconds + 60
         for: 5m

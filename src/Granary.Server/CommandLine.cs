@@ -68,7 +68,8 @@ internal static class CommandLine
 
         Command[] commands =
         [
-            serve, StatusCommand.Create(), TopCommand.Create(), RangesCommand.Create(), LimitCommand.Create(), SnapshotCommand.Create(), BackupCommand.Create(),
+            serve, StatusCommand.Create(), TopCommand.Create(), RangesCommand.Create(), LimitCommand.Create(), StreamsCommand.Create(),
+            SnapshotCommand.Create(), BackupCommand.Create(),
             ImportCommand.Create(), CheckCommand.Create(), WhoAmICommand.Create(), CompletionCommand.Create(), version, help,
         ];
         foreach (var command in commands)

@@ -24,6 +24,9 @@ public sealed partial class RoleMetricsTests : RaftTest
 
            // The runtime exports the heap size after its first collection.
            where !match.Value.StartsWith("dotnet_gc_last_collection_", StringComparison.Ordinal)
+
+           // These need subscribing grains. The Streams suite reads them.
+           where !match.Value.StartsWith("granary_subscription_", StringComparison.Ordinal)
            select match.Value,
     ];
 

@@ -34,9 +34,13 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 
     private protected virtual string[] Flags => ["--engine", "memory"];
 
+    /// <summary>A program that embeds the server, or null for the server under test.</summary>
+    private protected virtual string? Program => null;
+
     public async ValueTask InitializeAsync()
     {
         _server = Server.NotStarted(Product.Granary, Flags);
+        _server.Program = Program;
         _companion = await StartCompanion();
         await _server.StartAgain(Cancellation);
         _client = new GranaryClient(_server.Address);

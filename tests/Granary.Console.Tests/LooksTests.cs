@@ -10,6 +10,7 @@ public sealed class LooksTests(Browser browser) : ConsoleTest(browser)
     [
         ("#/keys", "app/"), ("#/keys?prefix=app/&key=app/color", "blue"), ("#/live?prefix=app/", "watching"), ("#/leases", "Granted"), ("#/locks?name=app", "since revision"),
         ("#/cluster", "Applied index"), ("#/charts", "p99"), ("#/access", "Roles"), ("#/usage", "Bounds"),
+        ("#/streams", "No running member"),
     ];
 
     [Theory]

@@ -1,9 +1,13 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Granary.Client;
+using Granary.Orleans;
 using Granary.Server;
+using Granary.Streams.Subscribers;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Storage;
 
 namespace Granary.Streams.Tests;
 
@@ -25,10 +29,11 @@ public sealed class EmbeddedServerTests
         ActivitySource.AddActivityListener(listener);
         var script = new Script();
         script.OnRun = grain => SiloTest.StreamOf(grain, "jobs/").SubscribeAsync(script.Recorder);
+        var calls = 0;
         script.Recorder.Before = _ =>
         {
             handlers.Enqueue(Activity.Current);
-            return Task.CompletedTask;
+            return Interlocked.Increment(ref calls) == 1 ? throw new IOException() : Task.CompletedTask;
         };
         await using var host = await Start(
             silo => silo.AddGranaryClient().AddGranaryDurableSubscriptions().Services.AddSingleton<Func<string, Script>>(_ => script));
@@ -43,6 +48,45 @@ public sealed class EmbeddedServerTests
         var commit = Assert.Single(started, static span => span.OperationName == "commit");
         Assert.All(handlers, span => Assert.Equal(
             ("stream delivery", trace, commit.SpanId), (span!.OperationName, span.TraceId, span.Links.Single().Context.SpanId)));
+        Assert.All(handlers, static span => Assert.Equal("stream delivery scripted", span!.DisplayName));
+        Assert.Equal(
+            ["scripted/explicit prefix \"jobs/\"", "scripted/implicit key \"jobs/implicit\""],
+            handlers.Select(static span => $"{span!.GetTagItem("granary.subscriber")} {span.GetTagItem("granary.stream")}").Distinct().Order());
+        Assert.Equal([1, 1, 2], handlers.Select(static span => (int)span!.GetTagItem("granary.delivery.attempt")!).Order());
+        Assert.Equal(2, started.Count(span => span.OperationName == "delivery wait" && span.ParentSpanId == commit.SpanId));
+    }
+
+    [Fact]
+    public async Task With_grain_storage_in_the_store_the_server_writes_nothing_to_it_and_warns_a_subscriber_of_its_own_state()
+    {
+        var script = new Script();
+        script.OnRun = grain => SiloTest.StreamOf(grain, "").SubscribeAsync(script.Recorder);
+        using var warnings = new WarningLog();
+        using var loggers = new LoggerFactory([warnings]);
+        await using var host = await Start(silo => silo
+            .AddGranaryClient().AddGranaryDurableSubscriptions().AddGranaryGrainStorage("PubSubStore")
+            .Services.AddSingleton<Func<string, Script>>(_ => script).AddSingleton(loggers.CreateLogger<SubscriberChecks>()));
+        var cluster = host.Services.GetRequiredService<IClusterClient>();
+        var subscriber = cluster.GetGrain<IScriptedGrain>("g");
+        await subscriber.Run();
+
+        var ofSilo = CommitStream.Of(host.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress);
+        await cluster.GetStreamProvider(CommitStream.ProviderName).GetStream<Commit>(ofSilo).SubscribeAsync(new Recorder());
+        var storage = host.Services.GetRequiredKeyedService<IGrainStorage>("PubSubStore");
+        await storage.WriteStateAsync("s", GrainId.Create("scripted", "other"), new GrainState<string>(""));
+        await storage.WriteStateAsync("s", subscriber.GetGrainId(), new GrainState<string>(""));
+
+        await script.Recorder.IsCalled(2);
+        Assert.All(script.Recorder.Entries, static key => Assert.Contains("/s/scripted/", key, StringComparison.Ordinal));
+        Assert.Contains("/s/scripted/g/state", Assert.Single(warnings.With("triggers itself forever")), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_server_with_a_retry_limit_does_not_start_without_the_callback()
+    {
+        var failure = await Assert.ThrowsAnyAsync<Exception>(
+            static () => Start(static silo => silo.AddGranaryDurableSubscriptions(static options => options.RetryLimit = 3)));
+        Assert.Contains("OnRetryLimit", failure.Message, StringComparison.Ordinal);
     }
 
     [Fact]

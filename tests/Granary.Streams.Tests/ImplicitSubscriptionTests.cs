@@ -30,6 +30,27 @@ public sealed class ImplicitSubscriptionTests : SiloTest
     }
 
     [Fact]
+    public async Task Keys_reach_grains_with_Guid_and_integer_keys_in_any_spelling_and_other_keys_are_reported()
+    {
+        await Start();
+        var guid = Guid.NewGuid();
+        string[] spellings = [$"guids/{guid}", $"guids/{guid:N}", $"guids/{$"{guid}".ToUpperInvariant()}"];
+        Store.Put("numbers/seven/a");
+        Store.Put("numbers/255/a", "numbers/-1/a", "numbers/007/a");
+        for (var i = 1; i <= spellings.Length; i++)
+        {
+            Store.Put(spellings[i - 1]);
+            await ScriptOf($"{guid}").Recorder.Receives(spellings[..i]);
+        }
+
+        await ScriptOf("255").Recorder.Receives("numbers/255/a");
+        await ScriptOf("-1").Recorder.Receives("numbers/-1/a");
+        await ScriptOf("7").Recorder.Receives("numbers/007/a");
+        await Checkpointed(Store.Put("other"), lagging: 0, explicitPartitions: 0);
+        Assert.Single(Warnings.With("Ignoring the prefix \"numbers/seven/\""));
+    }
+
+    [Fact]
     public async Task Subscribing_to_the_implicit_stream_attaches_to_the_one_subscription()
     {
         await Start();

@@ -27,6 +27,34 @@ public abstract class MemberGroup : IAsyncDisposable
             ? await PostgresGroup.Start(size, hasWires: false, cancellationToken)
             : await RaftGroup.Start(product, size, cancellationToken);
 
+    /// <summary>Starts a cluster of a program that embeds the server.</summary>
+    public static async Task<MemberGroup> Start(string program, ClusterEngine engine, int size, CancellationToken cancellationToken)
+    {
+        MemberGroup group = engine == ClusterEngine.Raft
+            ? new RaftGroup(Product.Granary)
+            : await PostgresGroup.Start(0, hasWires: false, cancellationToken);
+        try
+        {
+            group.Program = program;
+            if (group is RaftGroup raft)
+            {
+                await raft.Found(size, cancellationToken);
+            }
+
+            while (group.Servers.Count < size)
+            {
+                await group.Grow(cancellationToken);
+            }
+
+            return group;
+        }
+        catch
+        {
+            await group.DisposeAsync();
+            throw;
+        }
+    }
+
     /// <summary>Adds and starts another member, and returns when it is ready.</summary>
     public abstract Task<Server> Grow(CancellationToken cancellationToken);
 

@@ -31,7 +31,7 @@ internal static class AuditedRequest
         AuthEnableRequest or AuthDisableRequest or AuthenticateRequest => true,
         AuthUserAddRequest or AuthUserDeleteRequest or AuthUserChangePasswordRequest or AuthUserGrantRoleRequest or AuthUserRevokeRoleRequest => true,
         AuthRoleAddRequest or AuthRoleDeleteRequest or AuthRoleGrantPermissionRequest or AuthRoleRevokePermissionRequest => true,
-        RangeSplitRequest or RangeMergeRequest or LimitSetRequest or LimitRemoveRequest => true,
+        RangeSplitRequest or RangeMergeRequest or LimitSetRequest or LimitRemoveRequest or SubscriptionSkipRequest => true,
         _ => false,
     };
 
@@ -140,6 +140,11 @@ internal static class AuditedRequest
                 break;
             case LimitSetRequest { Limit: { } limit }:
                 WriteLimit(json, limit);
+                break;
+            case SubscriptionSkipRequest skip:
+                json.WriteString("subscriber", Text(skip.Subscriber));
+                json.WriteString("subscription", Short(skip.Id));
+                WriteNumber(json, "revision", skip.Revision);
                 break;
             case LimitRemoveRequest remove:
                 WriteLimit(json, LimitRules.SubjectOf(remove));

@@ -19,6 +19,7 @@ internal static class EtcdServices
         Auth.Descriptor,
         Protos.Admin.KeyspaceAdmin.Descriptor,
         Protos.Admin.BackupAdmin.Descriptor,
+        Protos.Admin.StreamAdmin.Descriptor,
         Protos.Admin.Identities.Descriptor,
         Grpc.Health.V1.Health.Descriptor,
         Grpc.Reflection.V1Alpha.ServerReflection.Descriptor,

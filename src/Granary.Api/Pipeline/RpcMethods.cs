@@ -25,6 +25,7 @@ internal sealed class RpcMethods
         AuthService auth,
         KeyspaceAdminService admin,
         BackupAdminService backup,
+        StreamAdminService streams,
         IdentityService identity)
     {
         All =
@@ -96,6 +97,10 @@ internal sealed class RpcMethods
             Unary<LimitRemoveRequest, LimitRemoveResponse>(KeyspaceAdmin.Descriptor, "LimitRemove", admin.LimitRemove, MethodRules.NotRateLimited),
 
             Unary<BackupStatusRequest, BackupStatusResponse>(BackupAdmin.Descriptor, "BackupStatus", backup.BackupStatus, MethodRules.OnLearner),
+
+            Unary<SubscriptionListRequest, SubscriptionListResponse>(
+                StreamAdmin.Descriptor, "SubscriptionList", streams.SubscriptionList, MethodRules.OnLearner),
+            Unary<SubscriptionSkipRequest, SubscriptionSkipResponse>(StreamAdmin.Descriptor, "SubscriptionSkip", streams.SubscriptionSkip),
 
             Unary<WhoAmIRequest, WhoAmIResponse>(Identities.Descriptor, "WhoAmI", identity.WhoAmI, MethodRules.OnLearner),
         ];

@@ -11,6 +11,7 @@ using Granary.Api.Routing.Writes;
 using Granary.Api.Services;
 using Granary.Api.Usage;
 using Granary.Grains.Replication;
+using Granary.Grains.Subscriptions;
 using Granary.Mvcc.Auth;
 
 namespace Granary.Api.Registration;
@@ -73,6 +74,7 @@ internal static class ApiRegistration
         services.AddSingleton<ClusterLoads>();
         services.AddSingleton<KeyspaceAdminService>();
         services.AddSingleton<BackupAdminService>();
+        services.AddSingleton<StreamAdminService>().AddSingleton<DeliveringSilos>();
         services.AddSingleton<IdentityService>();
     }
 }

@@ -10,6 +10,7 @@ import { KeysView } from './keys/KeysView';
 import { LeasesView } from './leases/LeasesView';
 import { LocksView } from './leases/LocksView';
 import { LiveView } from './live/LiveView';
+import { StreamsView } from './streams/StreamsView';
 import { announce, Announcer } from './ui/Announcer';
 import { HelpDialog } from './ui/HelpDialog';
 import { go, link, route, views, type View } from './ui/route';
@@ -30,6 +31,7 @@ const shown: Record<View, Shown> = {
   charts: { title: 'Charts', component: ChartsView },
   access: { title: 'Access', component: AccessView },
   usage: { title: 'Usage', component: UsageView },
+  streams: { title: 'Streams', component: StreamsView },
 };
 
 export function App() {

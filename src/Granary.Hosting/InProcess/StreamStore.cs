@@ -1,4 +1,5 @@
 using Granary.Api.Routing;
+using Granary.Grains.Replication;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -14,12 +15,15 @@ namespace Granary.Hosting.InProcess;
 /// Executes the txns of the stream provider. They are the server's own, and bypass the request pipeline, which would reject them on a
 /// learner and thereby stall the subscribers there.
 /// </summary>
-internal sealed class StreamStore(Keyspace keyspace, ILeadership leadership) : IStreamStore
+internal sealed class StreamStore(Keyspace keyspace, ILeadership leadership, OtherReplicas replicas) : IStreamStore
 {
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(1));
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(20);
 
     public bool HasLeader => leadership.IsLeaderAlive;
+
+    public Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken) =>
+        replicas.Responds(silo.ToParsableString(), timeout, cancellationToken);
 
     public async Task<TxnResponse> Txn(TxnRequest request, CancellationToken cancellationToken)
     {

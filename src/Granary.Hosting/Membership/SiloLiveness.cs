@@ -10,7 +10,6 @@ internal static class SiloLiveness
     // better than early, because a silo that was only slow has to stop.
     public static void Configure(ISiloBuilder silo, ServerContext server)
     {
-        silo.Configure<SiloOptions>(one => one.SiloName = server.Options.Name);
         silo.Configure<ClusterMembershipOptions>(static membership =>
         {
             membership.ProbeTimeout = TimeSpan.FromSeconds(2);

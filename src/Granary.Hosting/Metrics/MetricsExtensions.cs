@@ -8,6 +8,7 @@ using Granary.Hosting.Health;
 using Granary.Replication.Commits;
 using Granary.Replication.Raft;
 using Granary.Storage.Replicas.Views;
+using Granary.Streams.Subscribers;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Metrics;
 
@@ -30,7 +31,7 @@ internal static class MetricsExtensions
     [
         KeyRangeMetrics.MeterName, CommitLogMetrics.Name, StorageMetrics.Name, HealthMetrics.MeterName, RpcMetrics.MeterName, ServerInstruments.MeterName,
         ProcessInstruments.MeterName, PeerMetrics.MeterName, RaftMetrics.MeterName, BackupMonitor.MeterName,
-        "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
+        SubscriptionMetrics.MeterName, "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
     ];
 
     /// <summary>Exports the meters of one server. Other servers in the process have factories of their own, whose meters are dropped here.</summary>
@@ -86,6 +87,7 @@ internal static class MetricsExtensions
     {
         services.GetRequiredService<ServerInstruments>();
         services.GetRequiredService<ProcessInstruments>();
+        services.GetRequiredService<SubscriptionMetrics>();
         ShowZeros(services);
     }
 

@@ -10,6 +10,7 @@ using Granary.Hosting.Listening;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
+using Granary.Settings;
 using Granary.Storage.Replicas;
 
 namespace Granary.Hosting.Metrics;
@@ -35,6 +36,7 @@ internal sealed class ServerInstruments
         ConnectionLimit connections,
         ResponseBudget responses,
         ClusterQuota quota,
+        ServerOptions options,
         TimeProvider time,
         IMeterFactory meters)
     {
@@ -52,6 +54,10 @@ internal sealed class ServerInstruments
             "granary.watch.lag",
             "Revisions that are applied and that the watch hub has not delivered yet.",
             () => watches.DeliveredRevision is var delivered and > 0 ? Math.Max(0, replica.State.Revision - delivered) : 0);
+
+        var retention = options.AutoCompaction;
+        Gauge("granary.compaction.retention.seconds", "Automatic compaction's period.", () => (long)retention.RetentionPeriod.TotalSeconds);
+        Gauge("granary.compaction.retention.revisions", "Revisions that automatic compaction keeps.", () => retention.RetentionRevisions);
 
         Counter("granary.writes.rebuilt", "Writes whose response was lost, and was rebuilt from the log.", () => writes.RebuiltCount);
         Counter("granary.writes.fenced", "Writes that were fenced at their leader, and sent again.", () => writes.FencedCount);

@@ -17,6 +17,7 @@ internal static class SiloComposition
     public static void UseGranary(this ISiloBuilder silo, ServerOptions options, PeerNetwork network, StoreHost store)
     {
         silo.AddGranaryGrains(GrainSettings.Of(options));
+        silo.Configure<SiloOptions>(one => one.SiloName = options.Name);
         silo.Services.AddSingleton<SiloFailure>();
         silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());
         network.ConfigureSilo(silo);

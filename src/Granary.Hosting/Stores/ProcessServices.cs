@@ -28,6 +28,7 @@ internal static class ProcessServices
         // The silo.
         typeof(IGrainFactory), typeof(ILocalSiloDetails), typeof(ISiloStatusOracle), typeof(IClusterMembershipService),
         typeof(IMembershipTable), typeof(IOptions<ClusterMembershipOptions>), typeof(SerializerSessionPool), typeof(SiloFailure),
+        typeof(IClusterManifestProvider),
 
         // The client ports. The last two exist only if they are configured.
         typeof(IBoundPorts), typeof(LongRunningCalls), typeof(AuditLog), typeof(IIdentityProviders),

@@ -23,7 +23,11 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
     };
 
     /// <summary>Makes a command run against one cluster through Granary's own service.</summary>
-    public static Command WithAction(Command command, Func<ParseResult, IKeyspaceAdministration, CancellationToken, Task> run)
+    public static Command WithAction(Command command, Func<ParseResult, IKeyspaceAdministration, CancellationToken, Task> run) =>
+        WithServer(command, (parsed, server, cancellationToken) => run(parsed, new KeyspaceAdministration(server.Calls), cancellationToken));
+
+    /// <summary>Makes a command run against the first reachable member of one cluster.</summary>
+    public static Command WithServer(Command command, Func<ParseResult, RemoteServer, CancellationToken, Task> run)
     {
         var servers = new ServerArguments();
         servers.AddTo(command);
@@ -32,7 +36,7 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
                 parsed,
                 async server =>
                 {
-                    await run(parsed, new KeyspaceAdministration(server.Calls), cancellationToken);
+                    await run(parsed, server, cancellationToken);
                     return 0;
                 }),
             cancellationToken));

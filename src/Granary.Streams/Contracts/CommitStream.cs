@@ -61,6 +61,12 @@ public static class CommitStream
     /// <summary>Returns the ID of a silo's watch stream, to which only its watch hub can subscribe.</summary>
     public static StreamId WatchesOf(SiloAddress silo) => StreamId.Create(WatchNamespace, silo.ToParsableString());
 
+    internal static bool IsOfSilo(StreamId stream) => stream.GetNamespace() == Namespace;
+
+    /// <summary>Names the stream of a key or a prefix for people.</summary>
+    internal static string Describe(StreamId stream) =>
+        $"{(IsOfPrefix(stream) ? "prefix" : "key")} {KeyText.Quoted(UnsafeByteOperations.UnsafeWrap(stream.Key))}";
+
     internal static bool IsOfWatches(StreamId stream) => stream.GetNamespace() == WatchNamespace;
 
     internal static bool IsOfPrefix(StreamId stream) => stream.Namespace.Span.SequenceEqual(PrefixNamespace);

@@ -23,6 +23,7 @@ internal sealed partial class DeliveryAgent(
 
     private readonly Lock _gate = new();
     private readonly PartitionTable _table = new(ownership, checkpoints, services);
+    private readonly RevisionAges _ages = new(TimeProvider.System);
 
     // Follows the keys of the explicit subscriptions. A change is acknowledged once it is in the table.
     private StreamCursor? _changes;
@@ -32,10 +33,50 @@ internal sealed partial class DeliveryAgent(
     {
         foreach (var binding in bindings.All)
         {
-            _table.AddImplicit(binding, await checkpoints.StartOf(binding, cancellationToken));
+            var start = await checkpoints.StartOf(binding, cancellationToken);
+            lock (_gate)
+            {
+                _table.AddImplicit(binding, start);
+            }
         }
 
+        services.Metrics.Observe = () => Report().ByGrainType();
         await base.StartAsync(cancellationToken);
+    }
+
+    public SubscriptionReport Report()
+    {
+        var revision = services.Replica.State.Revision;
+        _ages.Sample(revision);
+        lock (_gate)
+        {
+            return new SubscriptionReport(_table.ListStates(), revision, _ages);
+        }
+    }
+
+    /// <summary>Drops a revision from a grain's deliveries that are failing at it. Returns false if this silo has none.</summary>
+    /// <param name="id">One subscription of the grain, or null for all.</param>
+    public bool Skip(ByteString subscriber, Guid? id, long revision)
+    {
+        var isSkipped = false;
+        lock (_gate)
+        {
+            foreach (var delivery in _table.Owned.SelectMany(static partition => partition.ListDeliveries()))
+            {
+                var subscription = delivery.Subscription;
+                if ((id is null || id == subscription.Id) && SubscriptionReport.NameOf(subscription.Grain) == subscriber)
+                {
+                    isSkipped |= delivery.Skip(revision);
+                }
+            }
+        }
+
+        if (isSkipped)
+        {
+            services.RetryNow();
+        }
+
+        return isSkipped;
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -61,7 +102,11 @@ internal sealed partial class DeliveryAgent(
         }
         finally
         {
-            _table.StopAll();
+            lock (_gate)
+            {
+                _table.StopAll();
+            }
+
             _changes?.Dispose();
         }
     }
@@ -72,6 +117,8 @@ internal sealed partial class DeliveryAgent(
         {
             _table.Rebalance();
         }
+
+        services.RetryNow();
     }
 
     private void LoadSubscriptions()
@@ -161,6 +208,7 @@ internal sealed partial class DeliveryAgent(
         using var timer = new PeriodicTimer(services.Options.Value.CheckpointInterval);
         for (var tick = 1L; await timer.WaitForNextTickAsync(cancellationToken); tick++)
         {
+            _ages.Sample(services.Replica.State.Revision);
             await WriteCheckpoints(includeIdle: tick % IdleIntervals == 0, cancellationToken);
         }
     }

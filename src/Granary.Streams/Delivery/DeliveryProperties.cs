@@ -12,6 +12,8 @@ internal sealed class DeliveryProperties : IGrainPropertiesProvider
 {
     private const string Name = "granary-streams:";
 
+    public static bool CanDeliverAny(GrainManifest silo) => silo.Grains.Values.Any(static grain => grain.Properties.ContainsKey(Name));
+
     public static bool CanDeliver(GrainManifest silo, PartitionId partition)
     {
         var type = GenericGrainType.TryParse(partition.Type, out var generic)

@@ -39,6 +39,8 @@ internal sealed class ExplicitPartition(PartitionId id, Checkpoint? stored, Deli
         return _deliveries.Count > 0 ? Checkpoint.Of(registryRevision, subscribers) : null;
     }
 
+    public override GrainDelivery[] ListDeliveries() => [.. _deliveries.Values];
+
     public override void Dispose()
     {
         foreach (var delivery in _deliveries.Values)

@@ -2,17 +2,36 @@ using Granary.Replication;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Granary.Streams.Subscribers;
+using Microsoft.Extensions.Logging;
+using Orleans.Runtime;
 
 namespace Granary.Streams.Delivery;
 
 /// <summary>Sends one subscription's batches to its grain, one at a time, and each until the grain acknowledges it.</summary>
-internal sealed class GrainDelivery(Subscription subscription, StreamCursor cursor, DeliveryServices services) : IDisposable
+internal sealed partial class GrainDelivery(Subscription subscription, StreamCursor cursor, DeliveryServices services) : IDisposable
 {
+    private const int MaxFailoverAttempts = 25;
+
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _attempted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile StreamCursor _cursor = cursor;
     private IDeliveryExtension? _subscriber;
     private int _timeouts;
+    private volatile DeliveryFailure? _failure;
+
+    // The end of the last batch for which the handler threw. Items are sent one at a time up to here, which finds the cause among them.
+    private ItemPosition _isolateUntil;
+
+    // The revision that an operator has skipped, or 0.
+    private long _skippedRevision;
+
+    // The position before the skipped items. The next batch starts there, or a grain that replays from a token would ask for them.
+    private ItemPosition? _skippedFrom;
+
+    public Subscription Subscription => subscription;
+
+    /// <summary>The failures at the first unacknowledged item; null if there are none.</summary>
+    public DeliveryFailure? Failure => _failure;
 
     public CursorProgress Progress => _cursor.Progress;
 
@@ -22,45 +41,131 @@ internal sealed class GrainDelivery(Subscription subscription, StreamCursor curs
     /// <summary>Starts the delivery, which calls <paramref name="acknowledged"/> after each batch.</summary>
     public void Start(Action acknowledged) => _ = Background.Run(() => Run(acknowledged, _stopping.Token));
 
+    /// <summary>Makes the next attempt drop the items of a revision. Returns false unless the delivery is failing at it.</summary>
+    public bool Skip(long revision)
+    {
+        if (_failure?.Revision != revision)
+        {
+            return false;
+        }
+
+        if (Interlocked.Exchange(ref _skippedRevision, revision) != revision)
+        {
+            LogSkipped(services.Logger, subscription.Grain, revision, subscription.Stream);
+            services.Metrics.CountSkip(subscription.Grain.Type);
+        }
+
+        return true;
+    }
+
     // Callers hold locks, so the loop must not continue on their thread.
     public void Dispose() => _stopping.CancelAsync().Ignore();
 
     private async Task Run(Action acknowledged, CancellationToken cancellationToken)
     {
-        var (grain, stream) = (subscription.Grain, subscription.Stream);
-        for (var attempts = 1; !cancellationToken.IsCancellationRequested; attempts++)
+        for (var retries = 0; !cancellationToken.IsCancellationRequested;)
         {
-            Exception? failure = null;
+            var retry = services.NextRetry;
+            var hasAdvanced = false;
             try
             {
-                var batch = await _cursor.Read(cancellationToken);
-                var result = await Send(batch, cancellationToken);
-                if (result.IsAcknowledged)
-                {
-                    _cursor.Acknowledge(batch);
-                    acknowledged();
-                    attempts = 0;
-                }
-                else if (result.RewindTo > 0)
-                {
-                    using var previous = _cursor;
-                    _cursor = services.FanOut.Open(CommitStream.KeysOf(stream), result.RewindTo);
-                    attempts = 0;
-                }
+                hasAdvanced = await Attempt(await _cursor.Read(cancellationToken), acknowledged, cancellationToken);
+            }
+            catch (Exception) when (cancellationToken.IsCancellationRequested)
+            {
+                // The delivery has been stopped.
             }
             catch (Exception exception)
             {
-                failure = exception;
+                RecordFailure(StreamRetries.Summarize(exception), isOfHandler: false);
+                LogFailure(exception);
             }
 
             _attempted.TrySetResult();
-            if (attempts > 0)
+            if (!hasAdvanced)
             {
-                await services.Retries.Wait(failure, attempts, stream, grain.ToString(), cancellationToken);
+                var delay = StreamRetries.Delays.After(retries + 1);
+                await retry.WaitAsync(delay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
+
+            retries = hasAdvanced || retry.IsCompleted ? 0 : retries + 1;
         }
 
         _cursor.Dispose();
+    }
+
+    /// <summary>Returns false if the next attempt must wait.</summary>
+    private async ValueTask<bool> Attempt(StreamBatch batch, Action acknowledged, CancellationToken cancellationToken)
+    {
+        if (batch.Items[0].Revision == Volatile.Read(ref _skippedRevision))
+        {
+            _skippedFrom ??= batch.From;
+            Acknowledge(batch, count: 1, acknowledged);
+            return true;
+        }
+
+        batch = batch with
+        {
+            From = _skippedFrom ?? batch.From,
+            Items = batch.From.IsBefore(_isolateUntil) ? batch.Items[..1] : batch.Items,
+            Failures = _failure?.Count ?? 0,
+            HandlerFailures = _failure?.HandlerCount ?? 0,
+        };
+        var result = await Send(batch, cancellationToken);
+        if (result.RewindTo > 0)
+        {
+            using var previous = _cursor;
+            _failure = null;
+            _skippedFrom = null;
+            _cursor = services.FanOut.Open(CommitStream.KeysOf(subscription.Stream), result.RewindTo);
+            return true;
+        }
+
+        var completed = result.IsAcknowledged ? batch.Items.Length : result.Completed;
+        if (completed > 0)
+        {
+            _skippedFrom = null;
+            Acknowledge(batch, completed, acknowledged);
+        }
+
+        if (result.Error is not null)
+        {
+            _isolateUntil = _isolateUntil.IsBefore(batch.Next) ? batch.Next : _isolateUntil;
+            RecordFailure(result.Error, isOfHandler: true);
+            return false;
+        }
+
+        return completed > 0;
+    }
+
+    private void Acknowledge(StreamBatch batch, int count, Action acknowledged)
+    {
+        var done = count == batch.Items.Length ? batch : batch with { Items = batch.Items[..count] };
+        if (Array.Exists(done.Items, static item => item.Commit is null))
+        {
+            services.Metrics.CountGap(subscription.Grain.Type);
+        }
+
+        _failure = null;
+        _cursor.Acknowledge(done);
+        acknowledged();
+    }
+
+    private void RecordFailure(string error, bool isOfHandler)
+    {
+        var before = _failure ?? new DeliveryFailure(Progress.Pending, Count: 0, HandlerCount: 0, error);
+        _failure = new DeliveryFailure(before.Revision, before.Count + 1, before.HandlerCount + (isOfHandler ? 1 : 0), error);
+        services.Metrics.CountFailure(subscription.Grain.Type);
+    }
+
+    // The loss of a silo fails many deliveries for a moment, and has a log line of its own.
+    private void LogFailure(Exception exception)
+    {
+        var attempts = _failure!.Count;
+        if (exception is not (SiloUnavailableException or OrleansMessageRejectionException) || attempts > MaxFailoverAttempts)
+        {
+            services.Retries.Log(exception, attempts, subscription.Stream, subscription.Grain.ToString());
+        }
     }
 
     // The timeout doubles each time that it expires. A slow grain that deactivates after each batch could otherwise never acknowledge one.
@@ -87,4 +192,10 @@ internal sealed class GrainDelivery(Subscription subscription, StreamCursor curs
             throw new TimeoutException($"The grain has not responded within {limit.TotalSeconds} s. It may be slow or unreachable.");
         }
     }
+
+    [LoggerMessage(6, LogLevel.Warning, "{Grain} skips revision {Revision} of stream {Stream}, at an operator's request.")]
+    private static partial void LogSkipped(ILogger logger, GrainId grain, long revision, StreamId stream);
 }
+
+/// <summary>The failed attempts to deliver one item, of which <paramref name="HandlerCount"/> have reached the grain's handler.</summary>
+internal sealed record DeliveryFailure(long Revision, int Count, int HandlerCount, string LastError);

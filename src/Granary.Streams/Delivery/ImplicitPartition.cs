@@ -26,7 +26,7 @@ internal sealed partial class ImplicitPartition : Partition
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
 
-    // Until is the last revision that was routed to the grain.
+    // By the grain's name in the keys. Until is the last revision that was routed to the grain.
     private readonly Dictionary<IdSpan, (GrainDelivery Delivery, long Until)> _deliveries = [];
 
     // The most recently started deliveries. Only the routing loop uses it.
@@ -45,6 +45,12 @@ internal sealed partial class ImplicitPartition : Partition
         _ = Background.Run(() => Run(_stopping.Token));
     }
 
+    /// <summary>The state of the prefix cursor, as that of a subscription of the grain <c>*</c>.</summary>
+    public SubscriptionState State => new(
+        new Subscription(Guid.Empty, GrainId.Create(Id.Type, "*"), CommitStream.OfPrefix(_binding.Prefix.Span)),
+        _cursor.Progress.Pending,
+        Failure: null);
+
     public override Checkpoint Capture(long registryRevision)
     {
         lock (_gate)
@@ -57,6 +63,14 @@ internal sealed partial class ImplicitPartition : Partition
 
             return Checkpoint.Of(routed, _deliveries.Select(
                 static one => new LaggingSubscriber(one.Key.AsSpan().ToArray(), one.Value.Delivery.Progress.Pending)));
+        }
+    }
+
+    public override GrainDelivery[] ListDeliveries()
+    {
+        lock (_gate)
+        {
+            return [.. _deliveries.Values.Select(static running => running.Delivery)];
         }
     }
 
@@ -115,6 +129,7 @@ internal sealed partial class ImplicitPartition : Partition
     private async Task RouteGap(StreamItem gap, CancellationToken cancellationToken)
     {
         LogCompacted(_services.Logger, Id, gap.Revision, gap.Next.Revision);
+        _services.Metrics.CountGap(Id.Type);
         if (_services.Options.Value.OnImplicitGap is { } notify)
         {
             await notify(_binding.Namespace, new RevisionCompactedException(gap.Revision, gap.Next.Revision));
@@ -153,11 +168,11 @@ internal sealed partial class ImplicitPartition : Partition
     }
 
     private bool IsOwn(ByteString key) =>
-        _binding.GrainKeyOf(key.Span) is { IsEmpty: false } grain && PartitionId.IndexOf(grain) == Id.Index && !ReservedKeys.Contains(key);
+        _binding.NameOf(key.Span) is { IsEmpty: false } grain && PartitionId.IndexOf(grain) == Id.Index && !ReservedKeys.Contains(key);
 
     private async ValueTask Route(ByteString key, long from, long until, StreamItem? deletion, CancellationToken cancellationToken)
     {
-        if (Deliver(new IdSpan(_binding.GrainKeyOf(key.Span).ToArray()), from, until, deletion) is not { } started)
+        if (Deliver(new IdSpan(_binding.NameOf(key.Span).ToArray()), from, until, deletion) is not { } started)
         {
             return;
         }
@@ -187,7 +202,17 @@ internal sealed partial class ImplicitPartition : Partition
                 return null;
             }
 
-            var (id, stream) = (GrainId.Create(Id.Type, grain), _binding.StreamOf(grain));
+            var stream = _binding.StreamOf(grain.AsSpan());
+            if (_binding.GrainOf(grain.AsSpan()) is not { } id)
+            {
+                if (_services.KeyWarnings.TryPass(out var suppressed))
+                {
+                    LogNoGrain(_services.Logger, CommitStream.Describe(stream), Id.Type, _binding.KeyKind, suppressed);
+                }
+
+                return null;
+            }
+
             var cursor = Open(CommitStream.KeysOf(stream), from, deletion);
             var delivery = new GrainDelivery(new Subscription(Subscription.Hash(id, stream), id, stream), cursor, _services);
             _deliveries.Add(grain, (delivery, until));
@@ -231,6 +256,9 @@ internal sealed partial class ImplicitPartition : Partition
             running.Delivery.Dispose();
         }
     }
+
+    [LoggerMessage(7, LogLevel.Warning, "Ignoring the {Stream}, because grains of type {Type} have {Kind} keys.{Suppressed}")]
+    private static partial void LogNoGrain(ILogger logger, string stream, GrainType type, GrainKeyKind kind, string suppressed);
 
     [LoggerMessage(
         3,

@@ -19,6 +19,9 @@ internal abstract class Partition(PartitionId id, Checkpoint? stored) : IDisposa
     /// <param name="registryRevision">The partition knows all changes of its explicit subscriptions before this revision.</param>
     public abstract Checkpoint? Capture(long registryRevision);
 
+    /// <summary>Returns a copy of the running deliveries.</summary>
+    public abstract GrainDelivery[] ListDeliveries();
+
     public abstract void Dispose();
 
     protected void CountBatch() => Interlocked.Increment(ref _batches);

@@ -62,6 +62,34 @@ internal sealed class PartitionTable(PartitionOwnership ownership, CheckpointSto
         }
     }
 
+    /// <summary>Returns the subscriptions that this silo delivers, and those that no silo can.</summary>
+    public List<SubscriptionState> ListStates()
+    {
+        List<SubscriptionState> states = [.. Owned.OfType<ImplicitPartition>().Select(static partition => partition.State)];
+        foreach (var delivery in Owned.SelectMany(static partition => partition.ListDeliveries()))
+        {
+            var failure = delivery.Failure;
+            states.Add(new SubscriptionState(delivery.Subscription, failure?.Revision ?? delivery.Progress.Pending, failure));
+        }
+
+        var orphaned = _known.Keys.Where(id => !_owned.ContainsKey(id) && !ownership.HasOwner(id)).ToDictionary(id => id, checkpoints.Load);
+        if (orphaned.Count == 0)
+        {
+            return states;
+        }
+
+        foreach (var subscription in _subscriptions.Values)
+        {
+            if (orphaned.TryGetValue(PartitionId.OfExplicit(subscription.Grain), out var checkpoint))
+            {
+                var pending = checkpoint?.NextOf(subscription) ?? subscription.Start;
+                states.Add(new SubscriptionState(subscription, pending, Failure: null, IsOrphaned: true));
+            }
+        }
+
+        return states;
+    }
+
     public void StopAll()
     {
         foreach (var partition in _owned.Values)
@@ -70,10 +98,12 @@ internal sealed class PartitionTable(PartitionOwnership ownership, CheckpointSto
         }
 
         _owned.Clear();
+        _known.Clear();
     }
 
     private void Assign(PartitionId id)
     {
+        services.Metrics.AddType(id.Type);
         if (!ownership.IsOwned(id))
         {
             _owned.Remove(id, out var lost);

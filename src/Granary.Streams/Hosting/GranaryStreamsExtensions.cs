@@ -29,14 +29,13 @@ public static class GranaryStreamsExtensions
     /// </summary>
     public static ISiloBuilder AddGranaryStreams(this ISiloBuilder silo)
     {
-        // Uses the generated codecs, because the default serializer (reflection-based JSON) does not work under Native AOT.
-        silo.AddMemoryGrainStorage(
-            "PubSubStore",
-            static (OptionsBuilder<MemoryGrainStorageOptions> store) => store.Configure<Serializer>(
-                static (options, serializer) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(serializer)));
+        // Orleans keeps a provider's subscriptions in the storage of its name, so the silo's stream does not use an application's
+        // PubSubStore, which may be this store. The second storage is the default for the application's own providers.
+        AddMemoryStorage(silo, CommitStream.ProviderName);
+        AddMemoryStorage(silo, "PubSubStore");
         AddSiloStream(silo);
         silo.Services.AddSingleton<WatchSubscriber>().AddSingleton<WatchStreamMetrics>().AddSingleton<WatchDemand>();
-        AddKeyStreams(silo.Services).AddSingleton<CommitFanOut>().AddSingleton<ImplicitBindings>();
+        AddKeyStreams(silo.Services).AddSingleton<CommitFanOut>().AddSingleton<ImplicitBindings>().AddSingleton<SubscriptionMetrics>();
         silo.Services.AddSingleton<IConfigurationValidator, ImplicitSubscriptionCheck>();
         silo.Services.AddKeyedSingleton<IStreamProvider, SiloStreamProvider>(CommitStream.ProviderName);
         silo.Services.AddKeyedSingleton<IStreamProvider>(
@@ -71,16 +70,28 @@ public static class GranaryStreamsExtensions
                 "This silo has no Granary replica. Start it with GranaryHost, or use the streams of Granary.Orleans with a remote store.");
         }
 
-        services.AddOptions<DurableSubscriptionOptions>().Configure(configure ?? (static _ => { })).ValidateOnStart().Validate(
-            static options => options.CheckpointInterval is { TotalMilliseconds: >= 1, TotalDays: <= 1 },
-            "CheckpointInterval must be between a millisecond and a day.");
+        services.AddOptions<DurableSubscriptionOptions>().Configure(configure ?? (static _ => { })).ValidateOnStart()
+            .Validate(
+                static options => options.CheckpointInterval is { TotalMilliseconds: >= 1, TotalDays: <= 1 },
+                "CheckpointInterval must be between a millisecond and a day.")
+            .Validate(
+                static options => options is { RetryLimit: null, OnRetryLimit: null } or { RetryLimit: >= 0, OnRetryLimit: not null },
+                "RetryLimit must be 0 or more, and be set together with OnRetryLimit, which decides whether a commit is skipped.");
+        services.AddSingleton<SubscriberChecks>().AddSingleton<HandlerFailures>();
         services.AddSingleton<SubscriptionRegistry>().AddSingleton<CheckpointStore>();
         services.AddSingleton<IGrainPropertiesProvider, DeliveryProperties>().AddSingleton<PartitionOwnership>();
-        services.AddSingleton<DeliveryServices>().AddHostedService<DeliveryAgent>();
+        services.AddSingleton<DeliveryServices>().AddSingleton<DeliveryAgent>();
+        services.AddHostedService(static provider => provider.GetRequiredService<DeliveryAgent>());
         services.AddOptions<OrleansJsonSerializerOptions>().PostConfigure<KeyStreamProvider>(
             static (json, provider) => json.JsonSerializerSettings.Converters.Add(new KeyStreamJsonConverter(provider)));
         return silo.AddGrainExtension<IDeliveryExtension, GrainSubscriber>();
     }
+
+    // Uses the generated codecs, because the default serializer (reflection-based JSON) does not work under Native AOT.
+    private static void AddMemoryStorage(ISiloBuilder silo, string name) => silo.AddMemoryGrainStorage(
+        name,
+        static (OptionsBuilder<MemoryGrainStorageOptions> store) => store.Configure<Serializer>(
+            static (options, serializer) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(serializer)));
 
     private static IServiceCollection AddKeyStreams(IServiceCollection services) => services
         .AddSingleton<KeyStreamProvider>()

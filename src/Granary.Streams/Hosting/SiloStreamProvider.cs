@@ -25,5 +25,5 @@ internal sealed class SiloStreamProvider(IServiceProvider services) : Persistent
     private readonly KeyStreamProvider _keys = services.GetRequiredService<KeyStreamProvider>();
 
     IAsyncStream<T> IStreamProvider.GetStream<T>(StreamId streamId) =>
-        _keys.Provides(streamId) ? _keys.GetStream<T>(streamId) : GetStream<T>(streamId);
+        CommitStream.IsOfSilo(streamId) ? GetStream<T>(streamId) : _keys.GetStream<T>(streamId);
 }

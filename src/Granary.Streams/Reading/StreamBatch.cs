@@ -4,5 +4,13 @@ namespace Granary.Streams.Reading;
 [GenerateSerializer, Immutable, Alias("Granary.StreamBatch")]
 internal sealed record StreamBatch([property: Id(0)] ItemPosition From, [property: Id(1)] StreamItem[] Items)
 {
+    /// <summary>The number of failed attempts to deliver the first item.</summary>
+    [Id(2)]
+    public int Failures { get; init; }
+
+    /// <summary>How many of those the subscriber's handler has caused.</summary>
+    [Id(3)]
+    public int HandlerFailures { get; init; }
+
     public ItemPosition Next => Items.Length > 0 ? Items[^1].Next : From;
 }

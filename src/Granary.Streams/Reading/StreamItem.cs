@@ -13,10 +13,18 @@ internal sealed record StreamItem([property: Id(0)] long Revision, [property: Id
     [Id(3)]
     public int SizeBytes { get; init; } = EventSize.OfEnvelope;
 
+    /// <summary>When the delivering silo read the commit, in UTC ticks; 0 unless the commit is traced.</summary>
+    [Id(4)]
+    public long BufferedAt { get; init; }
+
     public static StreamItem Of(long revision, List<Event> events, string? traceParent)
     {
         var commit = new Commit(revision, events.ToArray(), traceParent);
         var bytes = events.Sum(static change => (long)EventSize.WithEnvelope(change));
-        return new StreamItem(revision, new ItemPosition(revision + 1), commit) { SizeBytes = (int)Math.Min(bytes, int.MaxValue) };
+        return new StreamItem(revision, new ItemPosition(revision + 1), commit)
+        {
+            SizeBytes = (int)Math.Min(bytes, int.MaxValue),
+            BufferedAt = traceParent is null ? 0 : DateTime.UtcNow.Ticks,
+        };
     }
 }

@@ -38,5 +38,5 @@ internal sealed record Checkpoint(long Revision, long Next, LaggingSubscriber[] 
 }
 
 /// <summary>A subscriber's first unacknowledged revision.</summary>
-/// <param name="Id">The ID of an explicit subscription, or the grain key of an implicit one.</param>
+/// <param name="Id">The ID of an explicit subscription, or for an implicit one the part of the key that names the grain.</param>
 internal sealed record LaggingSubscriber(byte[] Id, long Next);

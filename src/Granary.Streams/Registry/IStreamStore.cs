@@ -1,4 +1,5 @@
 using Granary.Protos;
+using Orleans.Runtime;
 
 namespace Granary.Streams.Registry;
 
@@ -7,6 +8,9 @@ internal interface IStreamStore
 {
     /// <summary>False if this member's replica may have stopped receiving commits.</summary>
     bool HasLeader { get; }
+
+    /// <summary>Whether another member's silo responds in time. It throws only if the token is canceled.</summary>
+    Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken);
 
     /// <summary>Executes a txn, and retries it during a leader change. It may be executed more than once.</summary>
     Task<TxnResponse> Txn(TxnRequest request, CancellationToken cancellationToken);

@@ -13,7 +13,7 @@ internal sealed class ClientSubscription(
 
     public StreamId Stream => stream;
 
-    public Consumer Consumer { get; } = new(stream, handler, logger);
+    public Consumer Consumer { get; } = new(grain: default, stream, handler, logger);
 
     /// <summary>Starts at a revision, once the handler of the subscription that this one replaces has returned.</summary>
     public void Start(long from, IStreamReaderGrain reader, ClientSubscription? replaced)
@@ -44,7 +44,11 @@ internal sealed class ClientSubscription(
             }
             catch (Exception exception)
             {
-                if (batch is null && !cancellationToken.IsCancellationRequested)
+                if (batch is not null)
+                {
+                    batch = ToRetry(batch);
+                }
+                else if (!cancellationToken.IsCancellationRequested)
                 {
                     // Orleans chooses the gateway by the grain's key.
                     Close(reader).Ignore();
@@ -56,6 +60,13 @@ internal sealed class ClientSubscription(
         }
 
         Close(reader).Ignore();
+    }
+
+    private StreamBatch ToRetry(StreamBatch failed)
+    {
+        var completed = Consumer.CountCompleted(failed);
+        var rest = completed == 0 ? failed : new StreamBatch(failed.Items[completed - 1].Next, failed.Items[completed..]);
+        return rest with { Failures = rest.Failures + 1 };
     }
 
     // A failure is harmless, because Orleans collects an idle reader. The method is async so that it never throws synchronously.

@@ -7,8 +7,6 @@ namespace Granary.Streams.Subscribers;
 /// <summary>Calls an application's observer, which takes either single commits or batches.</summary>
 internal sealed class CommitHandler
 {
-    private static readonly ActivitySource Source = new("Granary");
-
     private readonly IAsyncObserver<Commit>? _single;
     private readonly IAsyncBatchObserver<Commit>? _batch;
 
@@ -21,7 +19,7 @@ internal sealed class CommitHandler
 
     /// <summary>Passes the first item to the observer, or all commits before the next gap to a batch observer.</summary>
     /// <returns>The position after the items that were passed.</returns>
-    public async ValueTask<ItemPosition> Handle(ArraySegment<StreamItem> items)
+    public async ValueTask<ItemPosition> Handle(ArraySegment<StreamItem> items, DeliverySpans spans, int attempt)
     {
         if (items[0] is { Commit: null } gap)
         {
@@ -32,7 +30,7 @@ internal sealed class CommitHandler
 
         var count = _batch is null ? 1 : items.TakeWhile(static item => item.Commit is not null).Count();
         items = items[..count];
-        using var span = Source.HasListeners() ? StartSpan(items) : null;
+        using var span = spans.Start(items, attempt);
         try
         {
             await OnNext(items);
@@ -57,25 +55,4 @@ internal sealed class CommitHandler
     }
 
     private static RevisionToken TokenOf(StreamItem item) => new(item.Revision);
-
-    // The span is a child of its first commit, so that it is sampled whenever the write is.
-    private static Activity? StartSpan(ArraySegment<StreamItem> items)
-    {
-        List<ActivityLink> links = [];
-        foreach (var item in items)
-        {
-            if (ActivityContext.TryParse(item.Commit!.TraceParent, null, out var commit))
-            {
-                links.Add(new ActivityLink(commit));
-            }
-        }
-
-        if (links.Count == 0)
-        {
-            return null;
-        }
-
-        var span = Source.StartActivity("stream delivery", ActivityKind.Consumer, links[0].Context, links: links);
-        return span?.SetTag("granary.revision", items[0].Revision);
-    }
 }

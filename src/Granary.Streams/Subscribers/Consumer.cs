@@ -5,8 +5,11 @@ using Orleans.Runtime;
 namespace Granary.Streams.Subscribers;
 
 /// <summary>A subscription's handler and the position up to which it has succeeded. Items before that position are duplicates.</summary>
-internal sealed partial class Consumer(StreamId stream, CommitHandler handler, ILogger logger)
+/// <param name="grain">The subscriber, or the default value for a client.</param>
+internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHandler handler, ILogger logger)
 {
+    public StreamId Stream => stream;
+
     public CommitHandler Handler { get; set; } = handler;
 
     public ItemPosition Position { get; set; }
@@ -26,7 +29,8 @@ internal sealed partial class Consumer(StreamId stream, CommitHandler handler, I
             }
 
             cancellationToken.ThrowIfCancellationRequested();
-            Position = await Handler.Handle(new ArraySegment<StreamItem>(batch.Items)[i..]);
+            var attempt = i == 0 ? batch.Failures + 1 : 1;
+            Position = await Handler.Handle(new ArraySegment<StreamItem>(batch.Items)[i..], new DeliverySpans(grain, stream), attempt);
             if (item.Commit is null)
             {
                 // Orleans' default error handler does nothing.
@@ -36,6 +40,9 @@ internal sealed partial class Consumer(StreamId stream, CommitHandler handler, I
 
         return !IsDetached;
     }
+
+    /// <summary>Returns the number of items at the start of a batch for which the handler has succeeded.</summary>
+    public int CountCompleted(StreamBatch batch) => batch.Items.Count(item => !Position.IsBefore(item.Next));
 
     [LoggerMessage(
         1,

@@ -13,6 +13,8 @@ internal sealed class GrainSubscriber(
     KeyStreamProvider provider,
     SubscriptionRegistry registry,
     ImplicitBindings bindings,
+    SubscriberChecks checks,
+    HandlerFailures failures,
     ILogger<GrainSubscriber> logger) : ISubscriber, IDeliveryExtension
 {
     // The epoch of a subscription while it is being written. Every batch is outdated by comparison.
@@ -28,6 +30,7 @@ internal sealed class GrainSubscriber(
 
     public async Task<Guid> Subscribe(StreamId stream, CommitHandler handler, long? from)
     {
+        checks.CheckWorker(_grain, hasToken: from is not null);
         if (ImplicitId(stream) is { } implicitId)
         {
             await Resume(stream, implicitId, handler, from);
@@ -41,6 +44,12 @@ internal sealed class GrainSubscriber(
 
     public async Task<bool> Resume(StreamId stream, Guid id, CommitHandler handler, long? from)
     {
+        // Without a token, a worker may resume a subscription that an earlier release has stored.
+        if (from is not null)
+        {
+            checks.CheckWorker(_grain, hasToken: true);
+        }
+
         var subscription = Describe(stream, id);
         if (from is null && _attached.TryGetValue(id, out var current))
         {
@@ -50,7 +59,7 @@ internal sealed class GrainSubscriber(
 
         if (id == ImplicitId(stream))
         {
-            var consumer = new Consumer(stream, handler, logger) { Position = new ItemPosition(from ?? 0) };
+            var consumer = new Consumer(_grain.GrainId, stream, handler, logger) { Position = new ItemPosition(from ?? 0) };
             Replace(id, new Attachment(consumer) { OwnersSinceToken = from is null ? null : [] });
             return true;
         }
@@ -112,11 +121,24 @@ internal sealed class GrainSubscriber(
                 return new DeliveryResult(IsAcknowledged: false, consumer.Position.Revision);
             }
 
-            return await consumer.Consume(batch, cancellationToken) ? DeliveryResult.Acknowledged : DeliveryResult.Retry;
+            return await Consume(consumer, batch, cancellationToken);
         }
         finally
         {
             _busy.Remove(id);
+        }
+    }
+
+    private async ValueTask<DeliveryResult> Consume(Consumer consumer, StreamBatch batch, CancellationToken cancellationToken)
+    {
+        checks.CheckOwnState(_grain.GrainId, batch);
+        try
+        {
+            return await consumer.Consume(batch, cancellationToken) ? DeliveryResult.Acknowledged : DeliveryResult.Retry;
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            return await failures.Respond(_grain, consumer, batch, exception);
         }
     }
 
@@ -142,7 +164,7 @@ internal sealed class GrainSubscriber(
     private async Task<bool> StartEpoch(Subscription subscription, CommitHandler handler, Func<Task<long?>> request)
     {
         // Attached first, because a reentrant grain can receive the epoch's first batch before the registry's response.
-        var attachment = new Attachment(new Consumer(subscription.Stream, handler, logger)) { Epoch = Unwritten };
+        var attachment = new Attachment(new Consumer(_grain.GrainId, subscription.Stream, handler, logger)) { Epoch = Unwritten };
         var previous = Replace(subscription.Id, attachment);
         try
         {

@@ -20,4 +20,12 @@ internal sealed record DeliveryResult([property: Id(0)] bool IsAcknowledged, [pr
 {
     public static readonly DeliveryResult Acknowledged = new(true);
     public static readonly DeliveryResult Retry = new(false);
+
+    /// <summary>The number of items at the start of an unacknowledged batch that need not be sent again.</summary>
+    [Id(2)]
+    public int Completed { get; init; }
+
+    /// <summary>What the handler has thrown for the item after those, or null. It is text, because not every exception serializes.</summary>
+    [Id(3)]
+    public string? Error { get; init; }
 }

@@ -15,11 +15,9 @@ internal sealed class KeyStreamProvider(IServiceProvider services) : IStreamProv
 
     public static ArgumentException NotOfType<T>() => new($"The stream's items are not of type {typeof(T)}. Use {typeof(Commit)}.");
 
-    public bool Provides(StreamId stream) => CommitStream.IsKeyStream(stream) || FindWatchSubscriber(stream) is not null;
-
     public IAsyncStream<T> GetStream<T>(StreamId streamId)
     {
-        if (!Provides(streamId))
+        if (!CommitStream.IsKeyStream(streamId) && FindWatchSubscriber(streamId) is null)
         {
             throw new ArgumentException(
                 $"There is no stream {streamId}. Use CommitStream.OfKey or CommitStream.OfPrefix.", nameof(streamId));

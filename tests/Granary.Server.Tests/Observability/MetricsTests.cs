@@ -62,6 +62,9 @@ public sealed partial class MetricsTests
             var asked = Metric().Matches(await File.ReadAllTextAsync(file, Cancellation)).Select(match => match.Value).Distinct().ToList();
             Assert.True(asked.Count > 10, $"{file} asks for nothing");
 
+            // These need subscribing grains. The Streams suite reads them.
+            asked.RemoveAll(static name => name.StartsWith("granary_subscription_", StringComparison.Ordinal));
+
             // Only a cluster with a witness has these two. The Cluster suite reads them there.
             Assert.Empty(asked.Except(names).Except(["granary_raft_witness_log_bytes", "granary_raft_witness_log_limit_bytes"]));
         }
@@ -187,7 +190,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public async Task A_lagging_member_raises_an_alert()
+    public async Task A_lagging_member_and_a_subscriber_that_has_used_half_of_the_retention_raise_alerts()
     {
         var file = Path.GetTempFileName();
         try
@@ -209,6 +212,17 @@ public sealed partial class MetricsTests
                             exp_annotations:
                               summary: follower is 19995 records behind the leader.
                               description: Its linearizable reads are slow, and its serializable reads are stale. Check its CPU, its disk and the network to the leader.
+                  - interval: 1m
+                    input_series:
+                      - { series: 'granary_subscription_lag_seconds{instance="by-time", grain_type="job"}', values: "0+60x9" }
+                      - { series: 'granary_compaction_retention_seconds{instance="by-time"}', values: "600+0x9" }
+                      - { series: 'granary_subscription_lag_revisions{instance="by-count", grain_type="job"}', values: "0+100x9" }
+                      - { series: 'granary_compaction_retention_revisions{instance="by-count"}', values: "1000+0x9" }
+                      - { series: 'granary_subscription_lag_seconds{instance="never", grain_type="job"}', values: "0+60x9" }
+                      - { series: 'granary_compaction_retention_seconds{instance="never"}', values: "0+0x9" }
+                    promql_expr_test:
+                      - { expr: 'count(ALERTS{alertname="GranarySubscriberNearCompaction"})', eval_time: 5m, exp_samples: [] }
+                      - { expr: 'count(ALERTS{alertname="GranarySubscriberNearCompaction"})', eval_time: 6m, exp_samples: [{ value: 2 }] }
                 """,
                 Cancellation);
             var run = await Promtool("", "test", "rules", file);

@@ -21,6 +21,8 @@ public abstract class SiloTest : IAsyncDisposable
 
     internal TestStore Store { get; } = new(replicas: 3);
 
+    internal WarningLog Warnings { get; } = new();
+
     internal InProcessTestCluster Cluster => _cluster!;
 
     /// <summary>Whether the silos that start from now on are like plain servers, without durable subscriptions.</summary>
@@ -37,7 +39,7 @@ public abstract class SiloTest : IAsyncDisposable
     }
 
     internal static void RemoveImplicitSubscribers(ISiloBuilder silo) => silo.Services.PostConfigure<GrainTypeOptions>(
-        static grains => grains.Classes.ExceptWith([typeof(ScriptedGrain), typeof(JournalGrain)]));
+        static grains => grains.Classes.ExceptWith([typeof(ScriptedGrain), typeof(JournalGrain), typeof(GuidGrain), typeof(NumberGrain)]));
 
     internal static IAsyncStream<Commit> StreamOf(Grain grain, string prefix) =>
         grain.GetStreamProvider(CommitStream.ProviderName).GetStream<Commit>(CommitStream.OfPrefix(prefix));
@@ -48,7 +50,7 @@ public abstract class SiloTest : IAsyncDisposable
     {
         var builder = new InProcessTestClusterBuilder(silos);
         builder.Options.ConfigureFileLogging = false;
-        builder.ConfigureHost(static host => host.Logging.ClearProviders());
+        builder.ConfigureHost(host => host.Logging.ClearProviders().AddProvider(Warnings));
         builder.ConfigureClient(static client => client.AddGranaryStreams());
         builder.ConfigureSilo((_, silo) =>
         {

@@ -28,6 +28,12 @@ internal sealed class TestStore : IStreamStore, IDisposable
 
     public long Revision => Replicas[0].State.Revision;
 
+    /// <summary>A silo that fails the probes of the others.</summary>
+    public SiloAddress? Unresponsive { get; set; }
+
+    public Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken) =>
+        Task.FromResult(!silo.Equals(Unresponsive));
+
     public Task<TxnResponse> Txn(TxnRequest request, CancellationToken cancellationToken) => Task.FromResult(Execute(request));
 
     /// <summary>Puts keys in one commit, and returns its revision.</summary>

@@ -1,0 +1,64 @@
+using Granary.Api.Calls;
+using Granary.Api.Identity;
+using Granary.Api.Routing;
+using Granary.Grains.Subscriptions;
+using Granary.Mvcc.Keys;
+using Granary.Protos.Admin;
+using Grpc.Core;
+
+namespace Granary.Api.Services;
+
+/// <summary>Granary's own service for the durable subscriptions of grains.</summary>
+internal sealed class StreamAdminService(DeliveringSilos silos, Callers callers, LocalMember member)
+{
+    public const int DefaultLimit = 100;
+    public const int MaxLimit = 1000;
+
+    public async Task<SubscriptionListResponse> SubscriptionList(SubscriptionListRequest request, CallContext call)
+    {
+        callers.Admin(call);
+        if (request.Limit is < 0 or > MaxLimit)
+        {
+            throw CallErrors.Of(StatusCode.InvalidArgument, $"granary: the limit must be between 1 and {MaxLimit}");
+        }
+
+        var limited = new SubscriptionListRequest(request) { Limit = request.Limit == 0 ? DefaultLimit : request.Limit };
+        var (responses, missing) = await silos.Invoke((silo, name) => silo.List(limited, name), call.CancellationToken);
+
+        // Several silos report an implicit subscription, one without an owner, and one that is changing its owner.
+        var all = responses
+            .SelectMany(static response => response.Subscriptions)
+            .OrderBy(static one => (one.Failures == 0, -one.LagRevisions))
+            .ThenBy(static one => one.Subscriber.ToStringUtf8(), StringComparer.Ordinal)
+            .DistinctBy(static one => (one.Subscriber, one.Id, one.Key))
+            .ToList();
+        return new SubscriptionListResponse
+        {
+            Header = member.NewHeader(),
+            Subscriptions = { all.Take(limited.Limit) },
+            More = all.Count > limited.Limit || responses.Exists(static response => response.More),
+            MissingMembers = { missing },
+        };
+    }
+
+    public async Task<SubscriptionSkipResponse> SubscriptionSkip(SubscriptionSkipRequest request, CallContext call)
+    {
+        callers.Admin(call);
+        if (request.Id.Length > 0 && !Guid.TryParse(request.Id, out _))
+        {
+            throw CallErrors.Of(StatusCode.InvalidArgument, "granary: a subscription's ID has 32 hexadecimal digits");
+        }
+
+        var (responses, missing) = await silos.Invoke((silo, _) => silo.Skip(request), call.CancellationToken);
+        if (responses.Contains(true))
+        {
+            return new SubscriptionSkipResponse { Header = member.NewHeader() };
+        }
+
+        var unknown = missing.Count > 0 ? $", but these members have not responded: {string.Join(", ", missing)}" : "";
+        throw CallErrors.Of(
+            StatusCode.FailedPrecondition,
+            $"granary: no subscription of {KeyText.Quoted(request.Subscriber)} is failing at revision {request.Revision}{unknown}; "
+            + "`granary streams` shows the subscriber and the revision of each failure");
+    }
+}
