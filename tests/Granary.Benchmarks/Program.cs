@@ -1,5 +1,11 @@
 using System.CommandLine;
 using Granary.Benchmarks;
+using Granary.Benchmarks.Streams;
+
+if (args is ["serve", ..])
+{
+    return await EmbeddedServer.Serve(args);
+}
 
 // After Ctrl-C, the default of two seconds is too short to stop the servers and delete a large store.
 var invocation = new InvocationConfiguration { ProcessTerminationTimeout = TimeSpan.FromMinutes(1) };

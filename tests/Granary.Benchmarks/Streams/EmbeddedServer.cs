@@ -41,6 +41,10 @@ internal sealed class EmbeddedServer(GranaryHost host, string directory) : IAsyn
         return new EmbeddedServer(host, directory);
     }
 
+    /// <summary>Runs this program as a member of the cluster of <see cref="DeliveryPauses"/>.</summary>
+    public static Task<int> Serve(string[] args) => GranaryHost.RunAsync(
+        args, static silo => silo.AddGranaryClient().AddGranaryDurableSubscriptions().Services.AddHostedService<DeliveryPauses.Starter>());
+
     public async ValueTask DisposeAsync()
     {
         await Client.DisposeAsync();
