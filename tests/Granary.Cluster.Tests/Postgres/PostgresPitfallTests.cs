@@ -5,7 +5,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>
 /// Scenarios from known bugs in etcd clusters, named by their etcd issue. A paused leader that served stale reads (20418) is covered in
-/// <see cref="PostgresFailoverTests"/>, and consecutive snapshot transfers (18055) in <see cref="PostgresTroubleTests"/>.
+/// <see cref="PostgresStaleReadTests"/>, and consecutive snapshot transfers (18055) in <see cref="PostgresTroubleTests"/>.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresPitfallTests : PostgresTest
