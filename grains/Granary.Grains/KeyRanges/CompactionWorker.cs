@@ -128,7 +128,12 @@ public sealed partial class CompactionWorker(
         }
 
         Interlocked.Exchange(ref _lastDone, time.GetUtcNow().ToUnixTimeSeconds());
-        Log.Compacted(logger, _compaction.DoneRevision, Stopwatch.GetElapsedTime(start));
+
+        // Loading a snapshot also starts a run, even if the store has never been compacted.
+        if (_compaction.DoneRevision >= 0)
+        {
+            Log.Compacted(logger, _compaction.DoneRevision, Stopwatch.GetElapsedTime(start));
+        }
     }
 
     private bool Step(long target)

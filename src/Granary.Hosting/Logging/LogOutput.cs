@@ -29,6 +29,10 @@ internal static class LogOutput
 
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
         logging.AddFilter("Polly", LogLevel.Error);
+        if (level != LogLevel.Debug)
+        {
+            UnreachableSiloFilter.AddTo(logging.Services);
+        }
 
         // A start-up failure is reported once, by the code that exits the process.
         logging.AddFilter("Microsoft.Extensions.Hosting", level == LogLevel.Debug ? LogLevel.Information : LogLevel.None);

@@ -277,7 +277,10 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
         if (_records.TermEnded.IsCancellationRequested)
         {
-            Log.LeadershipLost(_logger, group.Count);
+            if (group.Count > 0)
+            {
+                Log.LeadershipLost(_logger, group.Count);
+            }
         }
         else
         {

@@ -37,6 +37,15 @@ public sealed class RaftCatchUpTests : RaftTest
         await AssertEqualReplicas(group.Servers);
         Assert.Contains("Receiving a snapshot", lagging.Log, StringComparison.Ordinal);
         Assert.Equal(process, lagging.ProcessId);
+
+        // A snapshot starts the compaction worker, which has nothing to report.
+        await Eventually.Holds(
+            "the compaction worker has run",
+            async () => await RaftGroup.Metric(lagging, "etcd_debugging_mvcc_db_compaction_last", Cancellation) > 0,
+            Generous,
+            Cancellation);
+        await lagging.Stop(Cancellation);
+        Assert.DoesNotContain("Compacted to", lagging.Log, StringComparison.Ordinal);
     }
 
     [Theory]

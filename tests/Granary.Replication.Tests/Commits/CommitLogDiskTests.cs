@@ -1,12 +1,8 @@
 using Google.Protobuf;
-using Granary.Log;
 using Granary.Log.Segments;
 using Granary.Log.Tests.Embedded;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
-using Granary.Mvcc.Evaluation;
-using Granary.Mvcc.Keys;
-using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;

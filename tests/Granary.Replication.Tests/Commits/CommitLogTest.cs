@@ -1,18 +1,11 @@
 using Google.Protobuf;
-using Granary.Log;
 using Granary.Log.Segments;
 using Granary.Log.Tests.Embedded;
-using Granary.Mvcc.Auth;
-using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
-using Granary.Storage.Replicas.Records;
-using Granary.Storage.Stores;
-using Granary.Storage.Stores.Memory;
-using Granary.TestSupport;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Replication.Tests.Commits;

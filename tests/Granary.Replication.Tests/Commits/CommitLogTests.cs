@@ -4,13 +4,11 @@ using Granary.Log.Segments;
 using Granary.Log.Tests.Embedded;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
-using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;
-using Granary.Storage.Stores;
 using Granary.Storage.Stores.Memory;
 using Granary.TestSupport;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -152,6 +150,21 @@ public sealed class CommitLogTests : CommitLogTest
         Assert.Equal(EtcdError.Stopped, (await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1)))).Error);
         using var again = Open(new FaultyFiles((_, _) => false));
         Assert.Equal(first + 1, again.Term);
+    }
+
+    [Fact]
+    public async Task An_idle_log_does_not_warn_when_its_term_ends()
+    {
+        using var term = new CancellationTokenSource();
+        using var logger = new RecordedLog();
+        using (var log = CommitLog.Open(new DistantRecords { TermEnded = term.Token }, Replica, new CommitLogOptions(), logger))
+        {
+            await term.CancelAsync();
+            await Eventually.Holds(
+                "the log has noticed", () => Task.FromResult(log.Failure is not null), Generous, TestContext.Current.CancellationToken);
+        }
+
+        Assert.Empty(logger.Messages);
     }
 
     [Fact]

@@ -15,6 +15,8 @@ internal sealed class DistantRecords : IRecordLog
 
     public int MaxRecordBytes => _records.MaxRecordBytes;
 
+    public CancellationToken TermEnded { get; init; }
+
     public TimeSpan? PipelineInterval => TimeSpan.Zero;
 
     /// <summary>Waits until another flush has started.</summary>
