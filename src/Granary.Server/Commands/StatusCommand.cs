@@ -56,6 +56,7 @@ internal static class StatusCommand
             }
             else
             {
+                report = report with { LeaderName = await NameOf(server, report.Status.Leader, timeout.Token) };
                 Reports.Print(report.ToTable());
                 if (listMembers && await MembersStatus.Of(server, url => ForMember(options, url), timeout.Token) is { } members)
                 {
@@ -99,6 +100,25 @@ internal static class StatusCommand
             return report with { Backup = report.GranaryVersion is null ? null : await StatusReport.BackupOf(server, cancellationToken) };
         }
         catch (GranaryException exception) when (exception.Message == EtcdError.UserEmpty.Text)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns a member's name, or null if the server does not report it. That does not make the server unhealthy.</summary>
+    private static async Task<string?> NameOf(RemoteServer server, ulong memberId, CancellationToken cancellationToken)
+    {
+        if (memberId == 0)
+        {
+            return null;
+        }
+
+        try
+        {
+            var list = await server.Calls.Invoke(UnaryMethods.MemberList, new MemberListRequest(), cancellationToken);
+            return list.Members.FirstOrDefault(member => member.ID == memberId)?.Name;
+        }
+        catch (GranaryException exception) when (exception.StatusCode != StatusCode.Cancelled)
         {
             return null;
         }

@@ -22,6 +22,9 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
     /// <summary>If the server holds an upgrade, the cluster version that its release supports; otherwise null.</summary>
     public string? HeldBackVersion { get; init; }
 
+    /// <summary>The name of the member that it considers the leader; null if that is unknown.</summary>
+    public string? LeaderName { get; init; }
+
     public bool IsHealthy => Status.Errors.Count == 0;
 
     /// <summary>Asks a server. Granary returns its versions in trailers if the request has a header for that.</summary>
@@ -68,6 +71,7 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         Row("endpoint", new Text(Address));
         Row("health", new Markup(IsHealthy ? "[green]healthy[/]" : string.Join('\n', Status.Errors.Select(static error => $"[red]{Markup.Escape(error.Trim())}[/]"))));
         Row("member", new Text(Hex(Status.Header.MemberId)));
+        Row("leader", new Text(DescribeLeader()));
         Row("cluster", new Text(Hex(Status.Header.ClusterId)));
         if (GranaryVersion is not null)
         {
@@ -105,6 +109,7 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         ["healthy"] = IsHealthy,
         ["errors"] = new JsonArray([.. Status.Errors.Select(static error => (JsonNode)error.Trim())]),
         ["memberId"] = Hex(Status.Header.MemberId),
+        ["leaderId"] = Status.Leader == 0 ? null : Hex(Status.Leader),
         ["clusterId"] = Hex(Status.Header.ClusterId),
         ["version"] = Status.Version,
         ["granaryVersion"] = GranaryVersion,
@@ -139,6 +144,17 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         var reach = backup.Revision > 0 ? $"restorable up to revision {Reports.Count(backup.Revision)}" : "nothing is known to be restorable yet";
         string[] lines = [$"{lag}, {reach}", Markup.Escape(backup.Url), .. backup.Errors.Select(static error => $"[red]{Markup.Escape(error)}[/]")];
         return string.Join('\n', lines.Where(static line => line.Length > 0));
+    }
+
+    private string DescribeLeader()
+    {
+        if (Status.Leader == 0)
+        {
+            return "none";
+        }
+
+        var leader = LeaderName is null ? Hex(Status.Leader) : $"{LeaderName} ({Hex(Status.Leader)})";
+        return Status.Leader == Status.Header.MemberId ? $"{leader}, this member" : leader;
     }
 
     private string Quota()

@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-using System.Diagnostics;
 using System.Globalization;
 using Grpc.Core;
 
@@ -51,10 +49,11 @@ public sealed class PostgresHandoverTests : PostgresTest
         Assert.True(await Database.IsLedBy(servers[2], Cancellation));
         var told = await Tool.Granary(Cancellation, "status", "--endpoint", first.Address);
         Assert.Equal(0, told.ExitCode);
-        string LineOf(Server server) => told.All.Split('\n').Single(line => line.Contains(server.MemberName, StringComparison.Ordinal));
+        string LineOf(Server server) => told.All.Split('\n').Last(line => line.Contains(server.MemberName, StringComparison.Ordinal));
         Assert.Contains("follower", LineOf(first), StringComparison.Ordinal);
         Assert.Contains("does not respond", LineOf(servers[1]), StringComparison.Ordinal);
         Assert.Contains("leader", LineOf(servers[2]), StringComparison.Ordinal);
+        Assert.Matches($@"leader.* {servers[2].MemberName} \({IdOf(servers[2]):x}\) ", told.Output);
     }
 
     [Fact]

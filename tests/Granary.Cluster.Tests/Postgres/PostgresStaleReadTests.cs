@@ -1,6 +1,3 @@
-using System.Collections.Concurrent;
-using System.Diagnostics;
-using System.Globalization;
 using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;

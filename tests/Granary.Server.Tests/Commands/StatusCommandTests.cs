@@ -56,12 +56,15 @@ public sealed class StatusCommandTests
         var lines = status.Output.Trim().Split('\n').Select(static line => JsonElement.Parse(line)).ToList();
         Assert.Equal([false, true], lines.Select(static line => line.GetProperty("healthy").GetBoolean()));
         Assert.Equal(ProductVersion.Granary, lines[1].GetProperty("granaryVersion").GetString());
+        var member = lines[1].GetProperty("memberId").GetString();
+        Assert.Equal(member, lines[1].GetProperty("leaderId").GetString());
 
         // The flag wins, and then etcdctl's user is not sent: this server would reject a login.
         status = await Tool.End(
             Tool.StartGranary([.. environment, ("ETCDCTL_USER", "ann:secret")], ["status", "--endpoints", server.Address]), Cancellation);
         Assert.True(status.ExitCode == 0, status.All);
         Assert.Matches($"Granary version.* {ProductVersion.Granary}", status.Output);
+        Assert.Matches($@"leader.* default \({member}\), this member", status.Output);
     }
 
     [Fact]
