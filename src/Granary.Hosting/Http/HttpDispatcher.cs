@@ -6,6 +6,7 @@ using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Health;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Metrics;
+using Granary.Orleans.Client;
 using Granary.Settings;
 using Granary.WebConsole;
 using Grpc.Core;
@@ -28,6 +29,7 @@ internal sealed partial class HttpDispatcher
     private readonly RequestDelegate? _gateway;
     private readonly RequestDelegate? _plainKeys;
     private readonly RequestDelegate? _console;
+    private readonly RequestDelegate? _orleansClusterId;
 
     /// <param name="handlers">The handlers of the enabled parts.</param>
     /// <param name="health">Serves the health endpoints.</param>
@@ -36,7 +38,7 @@ internal sealed partial class HttpDispatcher
     /// <param name="logger">Receives unexpected errors.</param>
     public HttpDispatcher(HttpHandlers handlers, HealthEndpoints health, ServerOptions options, Func<bool> isAuthEnabled, ILogger logger)
     {
-        (_grpc, _metrics, _gateway, _plainKeys, _console) = handlers;
+        (_grpc, _metrics, _gateway, _plainKeys, _console, _orleansClusterId) = handlers;
         _health = health;
         _options = options;
         _access = new HttpAccess(options, isAuthEnabled);
@@ -110,6 +112,7 @@ internal sealed partial class HttpDispatcher
         : purpose.HasFlag(ListenerPurpose.Http) && PlainKeysEndpoint.Owns(path) && _plainKeys is not null ? _plainKeys
         : purpose.HasFlag(ListenerPurpose.Http) && path == PlainKeysEndpoint.DocumentPath && _plainKeys is not null ? PlainKeysEndpoint.ServeDocument
         : purpose.HasFlag(ListenerPurpose.Http) && path == "/version" ? VersionEndpoint.Serve
+        : purpose.HasFlag(ListenerPurpose.Http) && path == OrleansClusterId.Path && _orleansClusterId is not null ? _orleansClusterId
         : purpose.HasFlag(ListenerPurpose.Http) && ConsoleEndpoint.Owns(path) && _console is not null ? _console
         : purpose.HasFlag(ListenerPurpose.Http) && path == "/" && _console is not null ? ConsoleEndpoint.RedirectBrowser
         : purpose.HasFlag(ListenerPurpose.Http) && path == DebugVarsEndpoint.Path && _options.EnableDebugVars ? DebugVarsEndpoint.Serve

@@ -4,10 +4,12 @@ using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Health;
 using Granary.Hosting.Http;
 using Granary.Hosting.Metrics;
+using Granary.Hosting.OrleansClients;
 using Granary.Hosting.Stores;
 using Granary.Settings;
 using Granary.Storage.Replicas;
 using Granary.WebConsole;
+using Orleans.Runtime;
 
 namespace Granary.Hosting.Startup;
 
@@ -41,7 +43,8 @@ internal static class HttpComposition
             metrics.Build(),
             options.EnableGrpcGateway ? services.GetRequiredService<GatewayEndpoint>().Serve : null,
             options.EnableGrpcGateway ? services.GetRequiredService<PlainKeysEndpoint>().Serve : null,
-            options.EnableConsole ? http => services.GetRequiredService<ConsoleEndpoint>().Serve(http) : null);
+            options.EnableConsole ? http => services.GetRequiredService<ConsoleEndpoint>().Serve(http) : null,
+            options.ListenOrleansUrl is null ? null : new ClusterIdEndpoint(services.GetRequiredService<ILocalSiloDetails>()).Serve);
         var health = services.GetRequiredService<HealthEndpoints>();
         var replica = services.GetRequiredService<Replica>();
         var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HttpDispatcher.LogCategory);

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text.RegularExpressions;
 using Granary.Client;
+using Granary.Orleans.Client;
 using Granary.Testing;
 using Granary.TestSupport;
 using Orleans.Configuration;
@@ -39,6 +39,23 @@ public sealed class GatewayTests : IDisposable
             expected,
             (await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(options, Cancellation))).Message,
             StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_cluster_ID_is_discovered_although_other_members_are_down_or_have_no_gateway()
+    {
+        using var http = new HttpClient();
+        await using var withoutGateway = await InProcessServer.Start(Cancellation);
+        Uri[] others = [new($"http://127.0.0.1:{LoopbackPorts.Take()}"), new(withoutGateway.Address)];
+        var failure = await Assert.ThrowsAsync<HttpRequestException>(() => OrleansClusterId.DiscoverAsync(http, others, Cancellation));
+        Assert.Matches($"--listen-orleans-url.*{others[0].Authority}.*404", failure.Message);
+
+        var gateway = new IPEndPoint(IPAddress.Loopback, LoopbackPorts.Take());
+        await using var server = await TestSupport.Server.Start(
+            Product.Granary, Cancellation, "--engine=raft", $"--listen-orleans-url=http://{gateway}");
+        var clusterId = await OrleansClusterId.DiscoverAsync(http, [.. others, new(server.Address)], Cancellation);
+        await using var client = await OrleansClientHost.Connect([gateway], clusterId);
+        Assert.Null(await client.Store.GetAsync("key", Cancellation));
     }
 
     // Orleans would share the port with the other server.
@@ -110,12 +127,9 @@ public sealed class GatewayTests : IDisposable
             await server.StartAgain(Cancellation);
         }
 
-        var clusterId = "";
-        await Eventually.Holds(
-            "the cluster ID is logged",
-            () => Task.FromResult((clusterId = Regex.Match(group.Logs, @"with cluster ID ([\w-]+)").Groups[1].Value).Length > 0),
-            Extended,
-            Cancellation);
+        using var http = new HttpClient();
+        var urls = group.Servers.Select(static server => new Uri(server.Address));
+        var clusterId = await OrleansClusterId.DiscoverAsync(http, urls, Cancellation);
         await using var client = await OrleansClientHost.Connect(
             gateways, clusterId, static client => client.Configure<GatewayOptions>(static list => list.GatewayListRefreshPeriod = TimeSpan.FromSeconds(1)));
         await using var updates = client.Store.WatchAsync(KeyRange.Prefix("key/"), new WatchOptions { StartRevision = 1 }, Cancellation)
