@@ -122,6 +122,91 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     }
 
     [Fact]
+    public async Task Integer_and_Guid_grain_keys_are_parsed_and_other_names_are_skipped()
+    {
+        var server = servers.Of(Product.Granary);
+        await using var client = new GranaryClient(server.Address);
+        using var silo = await Silo(server);
+        await IsFollowed(client);
+        foreach (var (prefix, id) in new[] { ("numbered/", "17"), ("numbered/", "-3"), ("guid/", $"{Guid.NewGuid()}") })
+        {
+            var reply = _name + id;
+            await client.PutAsync($"{prefix}{id}/state", reply, cancellationToken: Cancellation);
+            await client.PutAsync($"{prefix}other", reply, cancellationToken: Cancellation);
+            await Eventually.Holds(
+                "it replies", async () => await client.GetAsync(reply, Cancellation) is not null, Generous, Cancellation);
+            Assert.Equal(id, (await client.GetAsync(reply, Cancellation))!.Value.ToString());
+        }
+
+        await silo.StopAsync(Cancellation);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_compacted_checkpoint_is_a_gap_only_if_the_prefix_may_have_changed()
+    {
+        await using var server = await Server.Start(Product.Granary, Cancellation);
+        await using var client = new GranaryClient(server.Address);
+        var checkpoint = $"{ImplicitSubscription.CheckpointPrefix(_service)}told/told%2F";
+        await client.Txn().Then(Op.Put(Key("/a"), ""), Op.Put(Key("/b"), ""), Op.Put(Key("/c"), "")).CommitAsync(Cancellation);
+        using (var silo = await Silo(server))
+        {
+            await IsFollowed(client);
+            Operation[] changes = [Op.Put(Key("/a"), "1"), Op.Delete(Key("/c")), Op.Put(Key("/d"), ""), Op.Put(Key("/e"), "")];
+            await Reaches((await client.Txn().Then(changes).CommitAsync(Cancellation)).Revision);
+            await silo.StopAsync(Cancellation);
+        }
+
+        var delivered = 4;
+        Assert.False(await ReportsGapAfter(Op.Put("unrelated", "")));
+        Assert.True(await ReportsGapAfter(Op.Delete(Key("/b"))));
+        Assert.True(await ReportsGapAfter(Op.Put(Key("/a"), "2")));
+        Assert.False(await ReportsGapAfter(Op.Put("unrelated", "")));
+
+        // An earlier release writes the checkpoint without the number of keys.
+        Assert.True(await ReportsGapAfter(Op.Put(checkpoint, default, new PutOptions { KeepValue = true })));
+
+        async Task<bool> ReportsGapAfter(Operation change)
+        {
+            var revision = (await client.Txn().Then(change).CommitAsync(Cancellation)).Revision;
+            await client.CompactAsync(revision, cancellationToken: Cancellation);
+            using var silo = await Silo(server);
+            await Reaches(revision);
+            var added = (await Notes(silo))[delivered..];
+            delivered += added.Count;
+            await silo.StopAsync(Cancellation);
+            return added.Exists(static note => note.Contains(" now ", StringComparison.Ordinal));
+        }
+
+        Task Reaches(long revision) => Eventually.Holds(
+            "the checkpoint advances",
+            async () => long.Parse((await client.GetAsync(checkpoint, Cancellation))!.Value.Span, provider: null) >= revision,
+            Generous,
+            Cancellation);
+    }
+
+    [Fact]
+    public async Task A_subscription_that_covers_grain_state_is_reported_once()
+    {
+        const string Warning = "overlaps the grain state";
+        using var log = new RecordedLog();
+        var builder = Builder(servers.Of(Product.Granary));
+        builder.Logging.AddProvider(log);
+        using var silo = builder.Build();
+        await silo.StartAsync(Cancellation);
+        var grains = silo.Services.GetRequiredService<IGrainFactory>();
+        foreach (var (prefix, warnings) in new[] { ("orleans/other/", 0), ("", 1), ("orleans/", 1) })
+        {
+            await grains.GetGrain<IFollowerGrain>(_name).Follow(prefix, fromRevision: int.MaxValue);
+            Assert.Equal(warnings, log.CountOf(Warning));
+        }
+
+        await grains.GetGrain<ISubscriptionGrain>($"told|orleans/{_service}/storage/Default/told/").Work();
+        Assert.Equal(2, log.CountOf(Warning));
+        await silo.StopAsync(Cancellation);
+    }
+
+    [Fact]
     public void Invalid_implicit_subscriptions_are_reported_at_the_start()
     {
         using var silo = Builder(servers.Of(Product.Granary)).Build();
@@ -144,11 +229,12 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
 
     private IToldGrain Grain(IHost silo, string? name = null) => silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IToldGrain>(name ?? _name);
 
-    // Waits until the subscription is active, after which every change is delivered.
+    // Waits until the three subscriptions of this assembly are active, after which every change is delivered.
     private Task IsFollowed(GranaryClient client) => Eventually.Holds(
         "it is noted from where on",
         async () => (await client.RangeAsync(
-            KeyRange.Prefix(ImplicitSubscription.CheckpointPrefix(_service)), cancellationToken: Cancellation)).Count == 1,
+            KeyRange.Prefix(ImplicitSubscription.CheckpointPrefix(_service)), cancellationToken: Cancellation))
+            .KeyValues.Count(static stored => stored.Key.Span.EndsWith("%2F"u8)) == 3,
         Extended,
         Cancellation);
 

@@ -4,8 +4,10 @@ using Granary.Orleans.Directories;
 using Granary.Orleans.Leases;
 using Granary.Orleans.Reminders;
 using Granary.Orleans.Storage;
+using Granary.Orleans.Streams;
 using Granary.Orleans.Streams.Implicit;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans;
@@ -74,6 +76,7 @@ public static class GranaryHostingExtensions
             .Validate(static options => options.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be greater than 0.");
         builder.Services.ConfigureNamedOptionForLogging<GranaryGrainStorageOptions>(name);
         builder.Services.AddTransient<IPostConfigureOptions<GranaryGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>();
+        builder.Services.TryAddSingleton<StorageOverlapWarning>();
         builder.Services.AddGrainStorage(name, static (services, name) => new GranaryGrainStorage(
             name,
             services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(name),

@@ -22,7 +22,10 @@ internal sealed class GranaryGrainStorage(
 
     private static readonly TimeSpan PiecesLive = TimeSpan.FromMinutes(1);
 
-    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/storage/{Uri.EscapeDataString(name)}/";
+    private readonly string _prefix = $"{PrefixOf(cluster.Value.ServiceId)}{Uri.EscapeDataString(name)}/";
+
+    /// <summary>Returns the prefix of all grain state of a service.</summary>
+    public static string PrefixOf(string serviceId) => $"orleans/{Uri.EscapeDataString(serviceId)}/storage/";
 
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) => ReadStateAsync(stateName, grainId, grainState, CancellationToken.None);
 

@@ -5,7 +5,8 @@ namespace Granary.Orleans;
 /// <remarks>
 /// The grain key is the part of the key between the prefix and the next <c>/</c>, or the end of the key. With the prefix <c>jobs/</c>, both
 /// <c>jobs/17</c> and <c>jobs/17/state</c> map to the grain <c>17</c>. The class must implement <see cref="IGranarySubscriber"/>, and its
-/// silos must call <c>AddGranaryImplicitSubscriptions</c>.
+/// silos must call <c>AddGranaryImplicitSubscriptions</c>. If it also implements <c>IGrainWithGuidKey</c> or
+/// <c>IGrainWithIntegerKey</c>, that part is parsed as a GUID or a decimal number.
 /// </remarks>
 /// <example>
 /// <code>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Reflection;
 using Granary.Client;
 using Orleans;
@@ -9,7 +10,8 @@ namespace Granary.Orleans.Streams.Implicit;
 /// <summary>The subscription of a grain type to the changes under a prefix.</summary>
 /// <param name="Type">The grain type.</param>
 /// <param name="Prefix">The key prefix.</param>
-internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
+/// <param name="KeyKind">The type of the grains' keys.</param>
+internal sealed record ImplicitSubscription(GrainType Type, string Prefix, GrainKeyKind KeyKind)
 {
     private const char Separator = '/';
 
@@ -20,12 +22,18 @@ internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
     private const char EndOfType = '|';
 
     /// <summary>The key of the grain that delivers this subscription.</summary>
-    public string Key => $"{Type}{EndOfType}{Prefix}";
+    /// <remarks>String keys have no marker, so that silos of all releases address the same grain.</remarks>
+    public string Key => (KeyKind == GrainKeyKind.String ? "" : $"{EndOfType}{KeyKind}{EndOfType}") + $"{Type}{EndOfType}{Prefix}";
 
     public static ImplicitSubscription Parse(string key)
     {
+        if (key.Split(EndOfType, 4) is ["", var kind, var type, var prefix])
+        {
+            return new ImplicitSubscription(GrainType.Create(type), prefix, Enum.Parse<GrainKeyKind>(kind));
+        }
+
         var end = key.IndexOf(EndOfType, StringComparison.Ordinal);
-        return new ImplicitSubscription(GrainType.Create(key[..end]), key[(end + 1)..]);
+        return new ImplicitSubscription(GrainType.Create(key[..end]), key[(end + 1)..], GrainKeyKind.String);
     }
 
     /// <summary>Returns the prefix under which a service stores its subscription checkpoints.</summary>
@@ -53,15 +61,22 @@ internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
                         $"'{own}', so each checkpoint would cause another notification. Use a prefix that does not overlap.");
                 }
 
-                all.Add(new ImplicitSubscription(types.GetGrainType(one), asked.Prefix));
+                all.Add(new ImplicitSubscription(types.GetGrainType(one), asked.Prefix, KeyKindOf(one)));
             }
         }
 
         return all;
     }
 
-    /// <summary>Whether a grain can have this key. Delivery to any other would fail forever, and block the subscription.</summary>
-    public static bool IsGrainKey(string name) => !string.IsNullOrWhiteSpace(name) && name.Length <= MaxGrainKeyLength;
+    /// <summary>Returns the grain of a name, or null if none can have it. That delivery would block the subscription forever.</summary>
+    public GrainId? GrainOf(string name) => KeyKind switch
+    {
+        GrainKeyKind.Guid when Guid.TryParse(name, out var guid) => GrainId.Create(Type, GrainIdKeyExtensions.CreateGuidKey(guid)),
+        GrainKeyKind.Integer when long.TryParse(name, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number) =>
+            GrainId.Create(Type, GrainIdKeyExtensions.CreateIntegerKey(number)),
+        GrainKeyKind.String when !string.IsNullOrWhiteSpace(name) && name.Length <= MaxGrainKeyLength => GrainId.Create(Type, name),
+        _ => null,
+    };
 
     /// <summary>The part of a store key that names its grain.</summary>
     public string NameOf(Bytes key)
@@ -70,4 +85,10 @@ internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
         var end = rest.IndexOf(Separator, StringComparison.Ordinal);
         return end < 0 ? rest : rest[..end];
     }
+
+    // Every subscriber is also an IGrainWithStringKey, through IGranarySubscriber.
+    private static GrainKeyKind KeyKindOf(Type grainClass) =>
+        grainClass.IsAssignableTo(typeof(IGrainWithGuidKey)) ? GrainKeyKind.Guid
+        : grainClass.IsAssignableTo(typeof(IGrainWithIntegerKey)) ? GrainKeyKind.Integer
+        : GrainKeyKind.String;
 }

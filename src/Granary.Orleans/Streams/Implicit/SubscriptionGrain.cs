@@ -1,4 +1,3 @@
-using System.Globalization;
 using Granary.Client;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -23,32 +22,24 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
     private const int GrainsAtATime = 1000;
 
     private ImplicitSubscription _subscription = null!;
-    private string _checkpointKey = "";
+    private SubscriptionCheckpoint _checkpoint = null!;
 
     private GranaryStreamSubscription? _following;
-
-    // The mod revision of the checkpoint key, or 0 if it does not exist yet.
-    private long _notedAt;
 
     public Task Work() => Task.CompletedTask;
 
     public override async Task OnActivateAsync(CancellationToken cancellationToken)
     {
         _subscription = ImplicitSubscription.Parse(this.GetPrimaryKeyString());
-        _checkpointKey = ImplicitSubscription.CheckpointPrefix(cluster.Value.ServiceId)
-            + Uri.EscapeDataString(_subscription.Type.ToString()!) + "/" + Uri.EscapeDataString(_subscription.Prefix);
-        var last = 0L;
-        if (await client.GetAsync(_checkpointKey, cancellationToken) is { } noted)
+        StorageOverlapWarning.Check(ServiceProvider, _subscription.Type, _subscription.Prefix);
+        _checkpoint = new SubscriptionCheckpoint(client, cluster.Value.ServiceId, _subscription);
+        if (!await _checkpoint.TryLoad(cancellationToken))
         {
-            (last, _notedAt) = (long.Parse(noted.Value.ToString(), CultureInfo.InvariantCulture), noted.ModRevision);
-        }
-        else
-        {
-            last = await Now(cancellationToken);
-            await Checkpoint(last);
+            var now = await CountKeys(cancellationToken);
+            await Checkpoint(now.Revision, now.Count);
         }
 
-        Follow(last + 1);
+        Follow(_checkpoint.Revision + 1);
     }
 
     public void Dispose() => _following?.Dispose();
@@ -64,7 +55,8 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
             async update =>
             {
                 await Task.WhenAll(OfGrains(update.Events).Select(grain => Deliver(grain.Key, grain.Value, update.Revision, mayHaveMissed: false)));
-                await Checkpoint(update.Revision);
+                var addedKeys = update.Events.Sum(static change => change.IsDeletion ? -1 : change.KeyValue.Version == 1 ? 1 : 0);
+                await Checkpoint(update.Revision, _checkpoint.KeyCount + addedKeys);
             },
             async end =>
             {
@@ -76,37 +68,44 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
                     return;
                 }
 
-                LogCompacted(logger, _subscription.Prefix);
                 Follow(await DeliverSnapshot() + 1);
             });
         before?.Dispose();
     }
 
-    /// <summary>Delivers all current key-values, because the missed changes have been compacted.</summary>
+    /// <summary>Delivers all current key-values, unless they are the same as at the checkpoint that has been compacted.</summary>
     /// <returns>The revision at which they were read.</returns>
     private async Task<long> DeliverSnapshot()
     {
         // All key-values are loaded into memory: a grain's keys need not be adjacent, and they must be sorted by revision because grains
         // detect duplicates by revision.
-        var revision = await Now(CancellationToken.None);
+        var revision = (await CountKeys(CancellationToken.None)).Revision;
         var pairs = new List<WatchEvent>();
         await foreach (var pair in client.EnumerateAsync(KeyRange.Prefix(_subscription.Prefix), revision))
         {
             pairs.Add(new WatchEvent { IsDeletion = false, KeyValue = pair });
         }
 
-        pairs.Sort(static (one, other) => one.Revision.CompareTo(other.Revision));
-        foreach (var grains in OfGrains(pairs).Chunk(GrainsAtATime))
+        if (pairs.Count == _checkpoint.KeyCount && pairs.TrueForAll(pair => pair.Revision <= _checkpoint.Revision))
         {
-            await Task.WhenAll(grains.Select(grain => Deliver(grain.Key, grain.Value, revision, mayHaveMissed: true)));
+            LogUnchanged(logger, _subscription.Prefix, _checkpoint.Revision, revision);
+        }
+        else
+        {
+            LogCompacted(logger, _subscription.Prefix);
+            pairs.Sort(static (one, other) => one.Revision.CompareTo(other.Revision));
+            foreach (var grains in OfGrains(pairs).Chunk(GrainsAtATime))
+            {
+                await Task.WhenAll(grains.Select(grain => Deliver(grain.Key, grain.Value, revision, mayHaveMissed: true)));
+            }
         }
 
-        await Checkpoint(revision);
+        await Checkpoint(revision, pairs.Count);
         return revision;
     }
 
     /// <summary>Delivers events to one grain, in as many calls as their size requires.</summary>
-    private async Task Deliver(string name, List<WatchEvent> pairs, long revision, bool mayHaveMissed)
+    private async Task Deliver(GrainId grain, List<WatchEvent> pairs, long revision, bool mayHaveMissed)
     {
         for (var first = 0; first < pairs.Count;)
         {
@@ -123,21 +122,22 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
             }
 
             var until = end < pairs.Count ? pairs[end - 1].Revision : revision;
-            await GrainFactory.GetGrain<IGranarySubscriber>(GrainId.Create(_subscription.Type, name)).OnChangesAsync(new GranaryChanges(until, pairs[first..end], mayHaveMissed));
+            await GrainFactory.GetGrain<IGranarySubscriber>(grain)
+                .OnChangesAsync(new GranaryChanges(until, pairs[first..end], mayHaveMissed));
             first = end;
         }
     }
 
     /// <summary>Groups events by the grain that their keys map to.</summary>
-    private Dictionary<string, List<WatchEvent>> OfGrains(IEnumerable<WatchEvent> events)
+    private Dictionary<GrainId, List<WatchEvent>> OfGrains(IEnumerable<WatchEvent> events)
     {
-        var ofGrains = new Dictionary<string, List<WatchEvent>>();
+        var ofGrains = new Dictionary<GrainId, List<WatchEvent>>();
         foreach (var one in events)
         {
             var name = _subscription.NameOf(one.Key);
-            if (ImplicitSubscription.IsGrainKey(name))
+            if (_subscription.GrainOf(name) is { } grain)
             {
-                (ofGrains.TryGetValue(name, out var before) ? before : ofGrains[name] = []).Add(one);
+                (ofGrains.TryGetValue(grain, out var before) ? before : ofGrains[grain] = []).Add(one);
             }
             else if (name.Length > 0)
             {
@@ -149,31 +149,28 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
     }
 
     /// <exception cref="InvalidOperationException">Another activation has updated the checkpoint. This one deactivates.</exception>
-    private async Task Checkpoint(long revision)
+    private async Task Checkpoint(long revision, long? keyCount)
     {
-        var noted = await client.Txn()
-            .If(When.ModRevision(_checkpointKey) == _notedAt)
-            .Then(Op.Put(_checkpointKey, revision.ToString(CultureInfo.InvariantCulture)))
-            .CommitAsync();
-        if (!noted.HasSucceeded)
+        if (!await _checkpoint.TrySave(revision, keyCount))
         {
             // Or this activation wrote it, and the response was lost.
             DeactivateOnIdle();
             throw new InvalidOperationException($"Another activation updated the checkpoint of the subscription to '{_subscription.Prefix}'.");
         }
-
-        _notedAt = noted.Revision;
     }
 
-    private async Task<long> Now(CancellationToken cancellationToken) =>
-        (await client.RangeAsync(KeyRange.Prefix(_subscription.Prefix), new RangeOptions { CountOnly = true }, cancellationToken)).Revision;
+    private Task<RangeResult> CountKeys(CancellationToken cancellationToken) =>
+        client.RangeAsync(KeyRange.Prefix(_subscription.Prefix), new RangeOptions { CountOnly = true }, cancellationToken);
 
     [LoggerMessage(1, LogLevel.Warning, "The subscription to '{Prefix}' was interrupted; notifications are delayed until it restarts.")]
     private static partial void LogEnded(ILogger logger, Exception exception, string prefix);
 
-    [LoggerMessage(3, LogLevel.Warning, "Skipping a key under '{Prefix}' at revision {Revision}: its grain key is blank or too long.")]
+    [LoggerMessage(3, LogLevel.Warning, "Skipping a key under '{Prefix}' at revision {Revision}: it has no valid grain key.")]
     private static partial void LogSkipped(ILogger logger, string prefix, long revision);
 
     [LoggerMessage(2, LogLevel.Warning, "Changes under '{Prefix}' were compacted before they were delivered; notifying grains of all current keys instead.")]
     private static partial void LogCompacted(ILogger logger, string prefix);
+
+    [LoggerMessage(4, LogLevel.Information, "The keys under '{Prefix}' are as at the compacted revision {From}; resuming after {To}.")]
+    private static partial void LogUnchanged(ILogger logger, string prefix, long from, long to);
 }
