@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics;
 
 namespace Granary.Log;
 
@@ -50,6 +51,15 @@ public interface IRecordLog : IDisposable
     {
         Flush();
         return Task.CompletedTask;
+    }
+
+    /// <summary>
+    /// Does what <see cref="BeginFlush"/> does, and records its stages as children of a span. The default suits a flush that blocks.
+    /// </summary>
+    Task BeginTracedFlush(Activity commit)
+    {
+        using var span = commit.Source.StartActivity("flush", ActivityKind.Internal, commit.Context);
+        return BeginFlush();
     }
 
     /// <summary>Reports that the records of one more flush are visible in this process, so that other members may publish them.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics;
 using Granary.Log;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Raft.Cluster;
@@ -81,16 +82,9 @@ internal sealed class RaftRecordLog(
 
     public void Flush() => BeginFlush().GetAwaiter().GetResult();
 
-    public Task BeginFlush()
-    {
-        Seal();
-        _freeBytes = null;
-        _hasFlushed = true;
-        var committed = Commit(PipelineInterval is not null);
-        _unpublished.Enqueue((committed, _payloads.Sum(static payload => (long)payload.Length)));
-        _payloads.Clear();
-        return committed;
-    }
+    public Task BeginFlush() => BeginCommit(span: null);
+
+    public Task BeginTracedFlush(Activity commit) => BeginCommit(commit);
 
     public void MarkPublished() => published.Publish(_unpublished.Dequeue().Last.GetAwaiter().GetResult(), term.Number);
 
@@ -106,14 +100,25 @@ internal sealed class RaftRecordLog(
 
     public void Dispose() => Close();
 
+    private Task<RaftIndex> BeginCommit(Activity? span)
+    {
+        Seal();
+        _freeBytes = null;
+        _hasFlushed = true;
+        var committed = Commit(PipelineInterval is not null, span);
+        _unpublished.Enqueue((committed, _payloads.Sum(static payload => (long)payload.Length)));
+        _payloads.Clear();
+        return committed;
+    }
+
     // It has appended all entries when it returns its task. Without the pipeline, it also blocks until they are committed.
-    private async Task<RaftIndex> Commit(bool isPipelined)
+    private async Task<RaftIndex> Commit(bool isPipelined, Activity? span)
     {
         try
         {
             // The records after a failed group must not reach the log without it.
             EtcdException.ThrowIf(_hasFailed ? EtcdError.LeaderChanged : null);
-            return isPipelined ? await term.ProposePipelined(_payloads, termEnded).ConfigureAwait(false) : ProposeInTurn();
+            return isPipelined ? await ProposePipelined(span).ConfigureAwait(false) : ProposeInTurn(span);
         }
         catch (Exception exception) when (exception is EtcdException or OperationCanceledException)
         {
@@ -124,12 +129,21 @@ internal sealed class RaftRecordLog(
         }
     }
 
-    private RaftIndex ProposeInTurn()
+    private Task<RaftIndex> ProposePipelined(Activity? span)
+    {
+        var spans = ProposalSpans.Start(span);
+        var committed = term.ProposePipelined(_payloads, termEnded);
+        return spans?.EndWith(term.WhenFlushed(), committed) ?? committed;
+    }
+
+    private RaftIndex ProposeInTurn(Activity? span)
     {
         RaftIndex last = 0;
         foreach (var payload in _payloads)
         {
-            last = term.Propose(payload, termEnded).GetAwaiter().GetResult();
+            var spans = ProposalSpans.Start(span);
+            var committed = term.Propose(payload, termEnded);
+            last = (spans?.EndWith(term.WhenFlushed(), committed) ?? committed).GetAwaiter().GetResult();
         }
 
         return last;

@@ -299,7 +299,8 @@ internal static class Flags
                 (o, v) => o with { Tracing = FlagValues.Bool(v) ? o.Tracing ?? DefaultTracing : null }),
             .. Renamed("distributed-tracing-address", "HOST:PORT", "Address of the OTLP gRPC receiver, such as Jaeger (default: localhost:4317).",
                 (o, v) => Traced(o, tracing => tracing with { Address = v })),
-            .. Renamed("distributed-tracing-service-name", "NAME", "Service name in traces (default: granary).",
+            .. Renamed("distributed-tracing-service-name", "NAME",
+                "Service name in traces (default: OTEL_SERVICE_NAME, or granary; in a cluster, granary- and the member's name).",
                 (o, v) => Traced(o, tracing => tracing with { ServiceName = v })),
             .. Renamed("distributed-tracing-instance-id", "ID", "Instance ID in traces, to distinguish the members (default: none).",
                 (o, v) => Traced(o, tracing => tracing with { ServiceInstanceId = v })),
@@ -317,7 +318,7 @@ internal static class Flags
     // .NET's timers reject longer waits.
     private static readonly TimeSpan LongestInterval = TimeSpan.FromDays(24);
 
-    private static TracingOptions DefaultTracing => new("localhost:4317", "granary", "", 0);
+    private static TracingOptions DefaultTracing => new("localhost:4317", "", "", 0);
 
     // Accepts the tracing settings in any order. Only the switch enables tracing; see Settings.
     private static ServerOptions Traced(ServerOptions options, Func<TracingOptions, TracingOptions> change) =>

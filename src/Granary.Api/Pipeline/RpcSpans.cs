@@ -57,6 +57,11 @@ internal sealed class RpcSpans(Callers callers, ApiOptions options)
             {
                 span.SetStatus(ActivityStatusCode.Error, error);
             }
+            else if (code == StatusCode.Cancelled)
+            {
+                // A child has a row of its own in a trace viewer, and leaves the RPC's name and status as the conventions specify them.
+                GrainTrace.StartWork("canceled", span.Context)?.Stop();
+            }
         }
 
         span.Stop();

@@ -43,12 +43,12 @@ internal sealed class ReadBarrier(
 
     private async ValueTask PassInCluster(CancellationToken cancellationToken)
     {
+        using var span = GrainTrace.StartWait("read barrier");
         if (leadership.Leader.IsLocal && await TryConfirmLocal(cancellationToken))
         {
             return;
         }
 
-        using var span = GrainTrace.StartWait("read barrier");
         try
         {
             var rounds = _rounds ?? LazyInitializer.EnsureInitialized(ref _rounds, () => new SharedRounds(ReadIndex));

@@ -28,7 +28,7 @@ internal static class ProcessComposition
         }
 
         HttpComposition.AddTo(services, options);
-        services.AddGranaryTracing(options.Tracing);
+        services.AddGranaryTracing(options);
         return builder;
     }
 }

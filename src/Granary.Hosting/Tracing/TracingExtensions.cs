@@ -15,11 +15,16 @@ namespace Granary.Hosting.Tracing;
 /// </summary>
 internal static partial class TracingExtensions
 {
-    public static void AddGranaryTracing(this IServiceCollection services, TracingOptions? options)
+    public static void AddGranaryTracing(this IServiceCollection services, ServerOptions server)
     {
-        if (options is null)
+        if (server.Tracing is not { } options)
         {
             return;
+        }
+
+        if (options.ServiceName.Length == 0)
+        {
+            options = options with { ServiceName = DefaultServiceName(server) };
         }
 
         services.AddOpenTelemetry().WithTracing(tracing => tracing
@@ -32,6 +37,23 @@ internal static partial class TracingExtensions
             .AddSource(GrainTrace.SourceName, CommitLogMetrics.Name)
             .AddProcessor(provider => NewProcessor(options, provider.GetRequiredService<ILogger<ReportingExporter>>())));
         services.AddSingleton<IOutgoingGrainCallFilter, GrainCallSpans>();
+    }
+
+    // Jaeger labels and colors each row by its service name only, so the members of a cluster need different ones.
+    private static string DefaultServiceName(ServerOptions server)
+    {
+        const string Product = "granary";
+        if (Environment.GetEnvironmentVariable("OTEL_SERVICE_NAME") is { Length: > 0 } name)
+        {
+            return name;
+        }
+
+        if (!server.IsCluster)
+        {
+            return Product;
+        }
+
+        return server.Name.StartsWith(Product, StringComparison.Ordinal) ? server.Name : $"{Product}-{server.Name}";
     }
 
     // The library's options also come from its OTEL_* variables, such as the headers for a receiver that needs credentials.

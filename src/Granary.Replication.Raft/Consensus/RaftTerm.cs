@@ -65,6 +65,9 @@ public sealed class RaftTerm
     public Task<RaftIndex> ProposePipelined(IEnumerable<byte[]> payloads, CancellationToken cancellationToken) =>
         _pipeline.Propose(payloads, cancellationToken);
 
+    /// <summary>Completes when the entries that have been proposed so far are on this member's disk.</summary>
+    internal Task WhenFlushed() => _log.Flush();
+
     /// <summary>The index up to which the log is no longer read for a member. The library's rounds lag behind the pipeline.</summary>
     internal RaftIndex TrimmableIndex(ulong member) =>
         PipelineInterval is not null && _cluster.Members.FirstOrDefault(peer => peer.MemberId == member) is { } voter

@@ -95,7 +95,7 @@ internal sealed partial class GroupCommit
         {
             group.WrittenAt = Stopwatch.GetTimestamp();
             group.Span?.SetTag("granary.revision", _sequencer.LastRevision);
-            group.Durable = _records.BeginFlush();
+            group.Durable = group.Span is null ? _records.BeginFlush() : _records.BeginTracedFlush(group.Span);
         }
 
         return group.Durable;

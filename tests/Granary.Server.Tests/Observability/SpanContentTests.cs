@@ -93,6 +93,26 @@ public sealed class SpanContentTests
         Assert.DoesNotContain("private", $"{await receiver.Await(trace, "etcdserverpb.Watch/Watch")}", StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_canceled_call_has_a_marker_and_is_not_an_error()
+    {
+        await using var receiver = await Start();
+        await using var server = await receiver.StartServer();
+        using var counters = new Counters(server);
+        var trace = ActivityTraceId.CreateRandom();
+        var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
+        await server.Writer().Latch(latch, Cancellation);
+        using (server.Kv.PutAsync(new PutRequest { Key = Key }, Sampled(trace), cancellationToken: Cancellation))
+        {
+            await Eventually.Holds("it waits", () => Task.FromResult(counters["granary.writes.queued"] == 1), Generous, Cancellation);
+        }
+
+        var rpc = await receiver.Await(trace, Put);
+        await server.Writer().Release(latch);
+        Assert.Equal(rpc.SpanId, Assert.Single(receiver.Of(trace), static span => span.Name == "canceled").ParentSpanId);
+        Assert.NotEqual(Error, rpc.Status?.Code);
+    }
+
     // JSON, because a gRPC client cancels its call at the deadline, and the server may see that first.
     [Fact]
     public async Task A_JSON_call_past_its_deadline_is_an_error_with_a_dropped_write_and_health_checks_have_no_spans()

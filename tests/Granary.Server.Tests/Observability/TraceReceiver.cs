@@ -26,6 +26,9 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
     /// <summary>The process that each span came from, by span ID.</summary>
     public ConcurrentDictionary<ByteString, string> Instances { get; } = new();
 
+    /// <summary>The service name of each span, by span ID.</summary>
+    public ConcurrentDictionary<ByteString, string> Services { get; } = new();
+
     public string Address { get; private set; } = "";
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -102,9 +105,11 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
         foreach (var from in request.ResourceSpans)
         {
             var instance = from.Resource.Attributes.FirstOrDefault(static attribute => attribute.Key == "service.instance.id")?.Value.StringValue ?? "";
+            var service = from.Resource.Attributes.Single(static attribute => attribute.Key == "service.name").Value.StringValue;
             foreach (var span in from.ScopeSpans.SelectMany(static scope => scope.Spans))
             {
                 Instances[span.SpanId] = instance;
+                Services[span.SpanId] = service;
                 Spans.Enqueue(span);
             }
         }

@@ -3,9 +3,11 @@ using Google.Protobuf;
 using Granary.Client;
 using Granary.Protos;
 using Granary.Protos.Concurrency;
+using Granary.Server.Tests.Embedding;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
+using OpenTelemetry.Trace;
 using static Granary.Server.Tests.Observability.TraceReceiver;
 
 namespace Granary.Server.Tests.Observability;
@@ -53,8 +55,8 @@ public sealed class TraceTests
     {
         await using var receiver = await Start();
         await using var database = await PostgresServer.Start(Cancellation);
-        await using var leader = await StartMember("leader");
-        await using var follower = await StartMember("follower");
+        await using var leader = await StartMember("leader", service: "");
+        await using var follower = await StartMember("follower", service: "chosen");
         var kv = new KV.KVClient(follower.Channel);
         await kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Cancellation);
 
@@ -68,7 +70,15 @@ public sealed class TraceTests
         await kv.RangeAsync(new RangeRequest { Key = Key }, Sampled(read), cancellationToken: Cancellation);
         Assert.Equal((await receiver.Await(read, Range)).SpanId, (await receiver.Await(read, "read barrier")).ParentSpanId);
 
-        Task<TestSupport.Server> StartMember(string instance) => TestSupport.Server.Start(
+        await receiver.AssertTree(
+            async headers =>
+                await new KV.KVClient(leader.Channel).RangeAsync(new RangeRequest { Key = Key }, headers, cancellationToken: Cancellation),
+            $"{Range} < client",
+            $"read barrier < {Range}",
+            $"evaluate < {Range}");
+        Assert.Equal(["chosen", $"granary-{leader.MemberName}"], receiver.Services.Values.Distinct().Order(StringComparer.Ordinal));
+
+        Task<TestSupport.Server> StartMember(string instance, string service) => TestSupport.Server.Start(
             Product.Granary,
             Cancellation,
             "--engine=postgres",
@@ -76,7 +86,40 @@ public sealed class TraceTests
             $"--postgres={database.ConnectionString()}",
             "--enable-distributed-tracing",
             $"--distributed-tracing-address={receiver.Address}",
+            $"--distributed-tracing-service-name={service}",
             $"--distributed-tracing-instance-id={instance}");
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_Raft_commit_shows_that_it_waits_for_a_follower_and_not_for_the_disk()
+    {
+        await using var receiver = await Start();
+        await using var group = new RaftGroup(
+            Product.Granary, "--election-timeout=5000", "--enable-distributed-tracing",
+            $"--distributed-tracing-address={receiver.Address}");
+        group.Prepare(2)[0].Variables["OTEL_SERVICE_NAME"] = "chosen";
+        await group.StartAll(Cancellation);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
+        var follower = group.Servers.Single(server => server != leader);
+        var kv = new KV.KVClient(leader.Channel);
+        await kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Cancellation);
+        await receiver.AssertTree(
+            headers => kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync,
+            [$"{Put} < client", .. Write(Put), "replication < commit"]);
+
+        var trace = ActivityTraceId.CreateRandom();
+        Signals.Send(follower.ProcessId, Signals.StandStill);
+        using var put = kv.PutAsync(new PutRequest { Key = Key }, Sampled(trace), cancellationToken: Cancellation);
+        var flush = await receiver.Await(trace, "flush");
+        Assert.DoesNotContain(receiver.Of(trace), static span => span.Name == "replication");
+        Signals.Send(follower.ProcessId, Signals.Continue);
+        await put;
+
+        var replication = await receiver.Await(trace, "replication");
+        Assert.InRange(flush.EndTimeUnixNano, replication.StartTimeUnixNano, replication.EndTimeUnixNano);
+        Assert.Contains("as service chosen:", group.Servers[0].Log, StringComparison.Ordinal);
+        Assert.Contains($"as service granary-{group.Servers[1].MemberName}:", group.Servers[1].Log, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -156,8 +199,8 @@ public sealed class TraceTests
             ? [.. receiver.Spans.Where(span => span.TraceId == expiry.TraceId).Select(span => span.ParentSpanId.IsEmpty ? $"{span.Name}, a root" : span.Name).Order(StringComparer.Ordinal)]
             : [];
         await Eventually.Holds(
-            "the expiry's spans arrived", () => Task.FromResult(OfExpiry().Count >= 5), TimeSpan.FromSeconds(60), Cancellation);
-        Assert.Equal(["apply", "commit", "evaluate", "lease expiry, a root", "write"], OfExpiry());
+            "the expiry's spans arrived", () => Task.FromResult(OfExpiry().Count >= 6), TimeSpan.FromSeconds(60), Cancellation);
+        Assert.Equal(["apply", "commit", "evaluate", "flush", "lease expiry, a root", "write"], OfExpiry());
         Assert.Equal("00000000000000ab", Tag(receiver.Spans.Single(span => span.Name == "lease expiry"), "granary.lease"));
     }
 
@@ -181,7 +224,7 @@ public sealed class TraceTests
     }
 
     [Fact]
-    public async Task A_put_within_the_process_is_traced_and_continues_its_callers_span()
+    public async Task A_put_within_the_process_is_traced_and_continues_the_span_of_its_caller_or_grain()
     {
         await using var receiver = await Start();
         var settings = new Dictionary<string, string>
@@ -194,7 +237,11 @@ public sealed class TraceTests
             ["distributed-tracing-address"] = receiver.Address,
             ["distributed-tracing-sampling-rate"] = "1000000",
         };
-        await using var host = await GranaryHost.StartAsync(settings, static silo => silo.AddGranaryClient(), Cancellation);
+        await using var host = await GranaryHost.StartAsync(
+            settings,
+            static silo => silo.AddGranaryClient().AddActivityPropagation().Services
+                .ConfigureOpenTelemetryTracerProvider(static tracing => tracing.AddSource("Microsoft.Orleans.Application")),
+            Cancellation);
         var client = host.Services.GetRequiredService<IGranaryClient>();
         await client.PutAsync("k", "v", cancellationToken: Cancellation);
         await Eventually.Holds(
@@ -207,6 +254,15 @@ public sealed class TraceTests
         await client.PutAsync("k", "v", cancellationToken: Cancellation);
         Assert.Equal(caller.SpanId.ToString(), Convert.ToHexStringLower((await receiver.Await(caller.TraceId, Put)).ParentSpanId.Span));
         await receiver.Await(caller.TraceId, "commit");
+
+        const string Next = "ICounterGrain/Next";
+        await receiver.AssertTree(
+            async headers =>
+            {
+                using var request = new Activity("request").SetParentId(headers.GetValue("traceparent")!).Start();
+                await host.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("counter").Next();
+            },
+            [$"{Next} < client", $"{Next} < {Next}", $"{Range} < {Next}", $"evaluate < {Range}", $"{Put} < {Next}", .. Write(Put)]);
     }
 
     [Fact]
@@ -233,8 +289,9 @@ public sealed class TraceTests
         await receiver.AssertTree(
             headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Cancellation).ResponseAsync,
             [$"{Put} < client", .. Write(Put)]);
-        Assert.Equal(5, receiver.Spans.Count);
+        Assert.Equal(6, receiver.Spans.Count);
     }
 
-    private static string[] Write(string parent) => [$"write < {parent}", "evaluate < write", "commit < write", "apply < commit"];
+    private static string[] Write(string parent) =>
+        [$"write < {parent}", "evaluate < write", "commit < write", "flush < commit", "apply < commit"];
 }
