@@ -42,6 +42,7 @@ public sealed class GatewayTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task The_cluster_ID_is_discovered_although_other_members_are_down_or_have_no_gateway()
     {
         using var http = new HttpClient();
