@@ -66,7 +66,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
     private bool HasExclusiveWork => !_latches.IsEmpty || _bulkDeletions.HasEvaluated;
 
-    private bool IsBusy => !_pump.IsCompleted || !_pipeline.Drain().IsCompleted;
+    private bool IsBusy => !_pump.IsCompleted || !_pipeline.IsIdle;
 
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
     {

@@ -54,10 +54,13 @@ internal sealed class BatchPipeline(
         }
     }
 
+    /// <summary>Whether no batch is in flight.</summary>
+    public bool IsIdle => _batches == 0;
+
     /// <summary>Completes when no batch is in flight.</summary>
     public Task Drain()
     {
-        if (_batches == 0)
+        if (IsIdle)
         {
             return Task.CompletedTask;
         }
@@ -179,7 +182,7 @@ internal sealed class BatchPipeline(
             _isDepthOne = false;
         }
 
-        if (_batches == 0)
+        if (IsIdle)
         {
             _drained?.SetResult();
             _drained = null;
