@@ -3,7 +3,7 @@ using Granary.Model;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
-using Granary.Storage.Stores.Memory;
+using Granary.TestSupport;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Grains.Tests.KeyRanges;
@@ -31,34 +31,16 @@ public sealed class CompactionWorkerTests
         Assert.False(wasEarly);
     }
 
-    private sealed class PausingStore : IStore
+    private sealed class PausingStore : DelegatingStore
     {
-        private readonly MemoryStore _store = new();
-
         public TaskCompletionSource Reclaiming { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public TaskCompletionSource Resumed { get; } = new();
 
-        public long SizeBytes => _store.SizeBytes;
-
-        public long UnflushedBytes => _store.UnflushedBytes;
-
-        public StoreStatistics Statistics => _store.Statistics;
-
-        public IStoreBatch CreateBatch() => _store.CreateBatch();
-
-        public void Write(IStoreBatch batch) => _store.Write(batch);
-
-        public IStoreSnapshot Snapshot() => _store.Snapshot();
-
-        public void Flush() => _store.Flush();
-
-        public void Reclaim(Family family, bool isThorough = false)
+        public override void Reclaim(Family family, bool isThorough = false)
         {
             Reclaiming.TrySetResult();
             Resumed.Task.Wait(Generous);
         }
-
-        public void Dispose() => _store.Dispose();
     }
 }

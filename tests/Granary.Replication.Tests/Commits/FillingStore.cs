@@ -1,12 +1,11 @@
 using Granary.Storage.Stores;
-using Granary.Storage.Stores.Memory;
+using Granary.TestSupport;
 
 namespace Granary.Replication.Tests.Commits;
 
 /// <summary>An in-memory store that rejects writes while the test marks its disk as full.</summary>
-internal sealed class FillingStore : IStore
+internal sealed class FillingStore : DelegatingStore
 {
-    private readonly MemoryStore _store = new();
     private int _refusals;
 
     public volatile bool IsFull;
@@ -16,31 +15,17 @@ internal sealed class FillingStore : IStore
 
     public int Refusals => Volatile.Read(ref _refusals);
 
-    public long SizeBytes => _store.SizeBytes;
-
-    public long UnflushedBytes => _store.UnflushedBytes;
-
-    public StoreStatistics Statistics => _store.Statistics;
-
-    public IStoreBatch CreateBatch() => _store.CreateBatch();
-
-    public void Write(IStoreBatch batch)
+    public override void Write(IStoreBatch batch)
     {
         RefuseIf(IsFull);
-        _store.Write(batch);
+        base.Write(batch);
     }
 
-    public IStoreSnapshot Snapshot() => _store.Snapshot();
-
-    public void Flush()
+    public override void Flush()
     {
         RefuseIf(IsFull || CannotFlush);
-        _store.Flush();
+        base.Flush();
     }
-
-    public void Reclaim(Family family, bool isThorough = false) => _store.Reclaim(family, isThorough);
-
-    public void Dispose() => _store.Dispose();
 
     private void RefuseIf(bool isFull)
     {

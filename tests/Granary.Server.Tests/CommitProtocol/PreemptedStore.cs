@@ -1,5 +1,5 @@
 using Granary.Storage.Stores;
-using Granary.Storage.Stores.Memory;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests.CommitProtocol;
 
@@ -8,16 +8,9 @@ namespace Granary.Server.Tests.CommitProtocol;
 /// The replica writes to its store just before it replaces the published view, and releases the old view's snapshot just after.
 /// </remarks>
 /// <param name="preempt">Runs at those two points.</param>
-internal sealed class PreemptedStore(Action preempt) : IStore
+internal sealed class PreemptedStore(Action preempt) : DelegatingStore
 {
-    private readonly MemoryStore _store = new();
     private bool _isPreemptible;
-
-    public long SizeBytes => _store.SizeBytes;
-
-    public long UnflushedBytes => _store.UnflushedBytes;
-
-    public StoreStatistics Statistics => _store.Statistics;
 
     /// <summary>Runs work of the replica's applying thread. No other work is preempted.</summary>
     public void RunPreemptibly(Action apply)
@@ -27,21 +20,13 @@ internal sealed class PreemptedStore(Action preempt) : IStore
         _isPreemptible = false;
     }
 
-    public IStoreBatch CreateBatch() => _store.CreateBatch();
-
-    public void Write(IStoreBatch batch)
+    public override void Write(IStoreBatch batch)
     {
         Preempt();
-        _store.Write(batch);
+        base.Write(batch);
     }
 
-    public IStoreSnapshot Snapshot() => new ObservedSnapshot(_store.Snapshot(), this);
-
-    public void Flush() => _store.Flush();
-
-    public void Reclaim(Family family, bool isThorough = false) => _store.Reclaim(family, isThorough);
-
-    public void Dispose() => _store.Dispose();
+    public override IStoreSnapshot Snapshot() => new ObservedSnapshot(base.Snapshot(), this);
 
     private void Preempt()
     {
