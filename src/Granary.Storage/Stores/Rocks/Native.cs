@@ -134,6 +134,13 @@ internal static unsafe partial class Native
 
     // Reads.
     [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_set_read_tier(nint options, int tier);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_batched_multi_get_cf(
+        nint database, nint options, nint family, nuint count, byte** keys, nuint* keyBytes, nint* values, byte** errors, byte isSorted);
+
+    [LibraryImport(Library)]
     public static partial nint rocksdb_create_snapshot(nint database);
 
     [LibraryImport(Library)]

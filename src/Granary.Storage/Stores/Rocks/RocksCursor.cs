@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Granary.Mvcc.Evaluation;
 using Granary.Storage.Binary;
+using Granary.Storage.Scans;
 
 namespace Granary.Storage.Stores.Rocks;
 
@@ -13,6 +14,11 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     // For bulk scans.
     private const int ReadaheadBytes = 1 << 20;
 
+    // Of RocksDB's enum ReadTier.
+    private const int AllTiers = 0;
+    private const int CacheTier = 1;
+
+    private readonly RocksStore _store;
     private readonly RocksView _view;
     private readonly Family _family;
     private readonly byte[] _start;
@@ -20,10 +26,11 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     // RocksDB keeps a pointer to the bound for as long as the iterator lives.
     private readonly GCHandle _end;
     private readonly nint _options;
-    private readonly nint _iterator;
 
-    // The current value, if it is in a blob file and has been asked for. Null if the iterator reads such values itself.
-    private readonly ByteWriter? _blob;
+    // Null if the iterator reads the values in blob files itself, or leaves them out.
+    private readonly BlobReader? _blobs;
+    private nint _iterator;
+    private bool _isCachedOnly = ReadScope.Mode == ReadMode.CachedOnly;
 
     // The target of the last seek. While _isAtSeekResult holds, no visible entry lies between it and the iterator's position.
     private ByteWriter? _seekTarget;
@@ -35,13 +42,14 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     private bool _started;
     private bool _disposed;
 
-    public RocksCursor(RocksStore store, RocksView view, Family family, byte[] start, byte[]? end, bool once)
+    public RocksCursor(RocksStore store, RocksView view, Family family, byte[] start, byte[]? end, CursorKind kind)
     {
         (_view, _family) = (view.Hold(), family);
+        _store = store;
         _start = start;
-        _options = OptionsOf(view.Handle);
+        _options = OptionsOf(view.Handle, _isCachedOnly);
         Native.rocksdb_readoptions_set_max_skippable_internal_keys(_options, (ulong)store.EntriesPerPause);
-        if (once)
+        if (kind.HasFlag(CursorKind.Once))
         {
             Native.rocksdb_readoptions_set_fill_cache(_options, 0);
             Native.rocksdb_readoptions_set_readahead_size(_options, ReadaheadBytes);
@@ -52,10 +60,14 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         }
 
         // The value cache is much faster than a blob file, and a count needs no value at all.
-        if (!once && family == RocksStore.CachedFamily && store is { UsesBlobFiles: true, Cache: not null })
+        if (kind == CursorKind.None && family == RocksStore.CachedFamily && store is { UsesBlobFiles: true, Cache: not null })
+        {
+            _blobs = new BlobReader(store, view, end);
+        }
+
+        if (_blobs is not null || kind.HasFlag(CursorKind.WithoutBlobs))
         {
             Native.rocksdb_readoptions_set_allow_unprepared_value(_options, 1);
-            _blob = new ByteWriter();
         }
 
         if (end is not null)
@@ -83,9 +95,11 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         {
             nuint bytes;
             var value = Native.rocksdb_iter_value(_iterator, &bytes);
-            return bytes == 0 && _blob is not null ? ReadBlob(_blob) : new ReadOnlySpan<byte>(value, (int)bytes);
+            return bytes == 0 && _blobs is not null ? _blobs.Read(Key) : new ReadOnlySpan<byte>(value, (int)bytes);
         }
     }
+
+    private bool HasLeftCachedScope => _isCachedOnly && ReadScope.Mode != ReadMode.CachedOnly;
 
     public bool MoveNext() => this.IsOnEntry(TryMoveNext());
 
@@ -99,6 +113,12 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         }
 
         _isAtSeekResult = false;
+        if (HasLeftCachedScope)
+        {
+            // The seek replaces the iterator. Its target is the smallest key after the current one.
+            return SeekIterator([.. Key, 0]);
+        }
+
         Native.rocksdb_iter_next(_iterator);
         return Move();
     }
@@ -115,7 +135,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         (_seekTarget ??= new ByteWriter()).Clear();
         _seekTarget.Bytes(key);
         _isAtSeekResult = true;
-        return SeekIterator(key);
+        return SeekIterator(_seekTarget.Written);
     }
 
     public void Dispose()
@@ -126,6 +146,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         }
 
         _disposed = true;
+        _blobs?.Dispose();
         Native.rocksdb_iter_destroy(_iterator);
         Native.rocksdb_readoptions_destroy(_options);
         if (_end.IsAllocated)
@@ -137,10 +158,11 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     }
 
     /// <summary>Creates native read options for a snapshot. The caller must destroy them.</summary>
-    public static nint OptionsOf(nint snapshot)
+    public static nint OptionsOf(nint snapshot, bool isCachedOnly = false)
     {
         var options = Native.rocksdb_readoptions_create();
         Native.rocksdb_readoptions_set_snapshot(options, snapshot);
+        Native.rocksdb_readoptions_set_read_tier(options, isCachedOnly ? CacheTier : AllTiers);
         return options;
     }
 
@@ -151,6 +173,11 @@ internal sealed unsafe class RocksCursor : IStoreCursor
 
     private CursorMove SeekIterator(ReadOnlySpan<byte> key)
     {
+        if (HasLeftCachedScope)
+        {
+            AllowDiskReads();
+        }
+
         // If the seek throws, the iterator has no position to reuse.
         (_started, _seekResult) = (true, CursorMove.Paused);
         fixed (byte* k = key)
@@ -161,23 +188,18 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         return _seekResult = Move();
     }
 
-    private ReadOnlySpan<byte> ReadBlob(ByteWriter blob)
+    // An iterator copies its options when it is created.
+    private void AllowDiskReads()
     {
-        if (blob.Written.IsEmpty)
-        {
-            _ = _view.Read(_family, Key, blob, static (value, blob) =>
-            {
-                blob.Bytes(value);
-                return blob;
-            }) ?? throw new InvalidDataException("The store has no value for a key that it lists.");
-        }
-
-        return blob.Written;
+        _isCachedOnly = false;
+        Native.rocksdb_iter_destroy(_iterator);
+        Native.rocksdb_readoptions_set_read_tier(_options, AllTiers);
+        _iterator = Native.rocksdb_create_iterator_cf(_store.Handle, _options, _store.HandleOf(_family));
     }
 
     private CursorMove Move()
     {
-        _blob?.Clear();
+        _blobs?.OnMoved();
         _pausedAt = null;
         if (Native.rocksdb_iter_valid(_iterator) != 0)
         {
@@ -195,7 +217,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
                 _pausedAt = Key.ToArray();
                 return CursorMove.Paused;
             case var text:
-                throw new RocksException(text);
+                throw RocksException.Of(text);
         }
     }
 }

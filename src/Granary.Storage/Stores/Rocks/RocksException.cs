@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Granary.Storage.Scans;
 
 namespace Granary.Storage.Stores.Rocks;
 
@@ -16,9 +17,15 @@ public sealed unsafe class RocksException(string message) : Exception(message)
     {
         if (TextOf(error) is { } text)
         {
-            throw new RocksException(text);
+            throw Of(text);
         }
     }
+
+    /// <summary>The exception for a status. RocksDB reports a read that may not use the disk as incomplete.</summary>
+    internal static Exception Of(string status) =>
+        ReadScope.Mode == ReadMode.CachedOnly && status.StartsWith("Result incomplete", StringComparison.Ordinal)
+            ? new ColdReadException()
+            : new RocksException(status);
 
     /// <summary>Returns the error message of a native call and frees its memory; null if there is none.</summary>
     public static string? TextOf(byte* error)

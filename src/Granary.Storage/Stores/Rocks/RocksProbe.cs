@@ -84,9 +84,7 @@ internal sealed unsafe record RocksProbe(byte[]? MetaValue, IReadOnlyList<string
                 return null;
             }
 
-            nuint length;
-            var data = Native.rocksdb_pinnableslice_value(pinned, &length);
-            var value = new ReadOnlySpan<byte>(data, (int)length).ToArray();
+            var value = RocksView.ValueOf(pinned).ToArray();
             Native.rocksdb_pinnableslice_destroy(pinned);
             return value;
         }

@@ -1,3 +1,5 @@
+using Granary.Storage.Scans;
+
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>A snapshot of a RocksDB store. It keeps the database open until it is disposed of.</summary>
@@ -14,6 +16,19 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
 
     public nint Handle => snapshot;
 
+    /// <summary>The native read options of the snapshot.</summary>
+    public nint Options => _options;
+
+    public long UpTo => upTo;
+
+    /// <summary>The bytes of a native slice, which are valid until it is destroyed.</summary>
+    public static ReadOnlySpan<byte> ValueOf(nint slice)
+    {
+        nuint length;
+        var data = Native.rocksdb_pinnableslice_value(slice, &length);
+        return new ReadOnlySpan<byte>(data, (int)length);
+    }
+
     public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
         where T : class?
     {
@@ -23,31 +38,36 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
             return cached;
         }
 
-        nint pinned;
-        byte* error = null;
-        fixed (byte* k = key)
-        {
-            pinned = Native.rocksdb_get_pinned_cf(store.Handle, _options, store.HandleOf(family), k, (nuint)key.Length, &error);
-        }
-
-        RocksException.ThrowIf(error);
-        if (pinned == 0)
-        {
-            cache?.Remember(key, [], upTo);
-            return null;
-        }
-
+        var mode = ReadScope.Mode;
+        var slice = Get(family, key, mode == ReadMode.CachedOnly);
         try
         {
-            nuint length;
-            var data = Native.rocksdb_pinnableslice_value(pinned, &length);
-            var value = new ReadOnlySpan<byte>(data, (int)length);
-            cache?.Remember(key, value, upTo);
-            return reader(value, state);
+            var value = slice == 0 ? [] : ValueOf(slice);
+            if (mode == ReadMode.CachedOnly && value.IsEmpty)
+            {
+                // Without the disk, RocksDB may only know that the key can exist.
+                throw new ColdReadException();
+            }
+
+            if (cache is not null)
+            {
+                Remember(key, value, mode);
+            }
+
+            return slice == 0 ? null : reader(value, state);
         }
         finally
         {
-            Native.rocksdb_pinnableslice_destroy(pinned);
+            Native.rocksdb_pinnableslice_destroy(slice);
+        }
+    }
+
+    /// <summary>Passes a value that the value cache lacked to that cache.</summary>
+    public void Remember(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadMode mode)
+    {
+        if (mode != ReadMode.Bulk)
+        {
+            store.Cache!.Remember(key, value, upTo, mayEvict: mode == ReadMode.Lookup);
         }
     }
 
@@ -60,10 +80,10 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
     }
 
     public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) =>
-        new RocksCursor(store, this, family, start.ToArray(), end, once: false);
+        new RocksCursor(store, this, family, start.ToArray(), end, CursorKind.None);
 
     public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>
-        new RocksCursor(store, this, family, start.ToArray(), end, once: true);
+        new RocksCursor(store, this, family, start.ToArray(), end, CursorKind.Once);
 
     public IReadOnlyList<StoreChunk> Chunks(Family family) => store.LiveFiles(family);
 
@@ -94,6 +114,26 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
         }
 
         store.Leave();
+    }
+
+    // Returns a native slice, or 0 if the key does not exist.
+    private nint Get(Family family, ReadOnlySpan<byte> key, bool isCachedOnly)
+    {
+        var options = isCachedOnly ? RocksCursor.OptionsOf(snapshot, isCachedOnly) : _options;
+        nint slice;
+        byte* error = null;
+        fixed (byte* k = key)
+        {
+            slice = Native.rocksdb_get_pinned_cf(store.Handle, options, store.HandleOf(family), k, (nuint)key.Length, &error);
+        }
+
+        if (isCachedOnly)
+        {
+            Native.rocksdb_readoptions_destroy(options);
+        }
+
+        RocksException.ThrowIf(error);
+        return slice;
     }
 
     private ValueCache? CacheOf(Family family) => family == RocksStore.CachedFamily ? store.Cache : null;

@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Runtime.InteropServices;
 using Granary.Mvcc.Keys;
 
 namespace Granary.Storage.Stores.Rocks;
@@ -9,20 +7,20 @@ namespace Granary.Storage.Stores.Rocks;
 /// write since which it is valid, and a snapshot the last write that it includes; a snapshot ignores entries that are newer than it. The family has no empty
 /// values, so an empty cached value means that the key does not exist.
 /// </summary>
-internal sealed unsafe class ValueCache : IDisposable
+internal sealed class ValueCache : IDisposable
 {
     private const int Parts = 64;
 
-    private readonly Part[] _parts = new Part[Parts];
+    private readonly ValueShard[] _parts = new ValueShard[Parts];
     private long _reloadedBytes;
 
-    /// <param name="bytes">The capacity in bytes. Pages are not resident until they are used.</param>
+    /// <param name="bytes">The capacity in bytes. Memory is allocated as entries are added.</param>
     public ValueCache(long bytes)
     {
         CapacityBytes = bytes;
         for (var i = 0; i < Parts; i++)
         {
-            _parts[i] = new Part(bytes / Parts);
+            _parts[i] = new ValueShard(bytes / Parts);
         }
     }
 
@@ -31,14 +29,20 @@ internal sealed unsafe class ValueCache : IDisposable
     /// <summary>The bytes of the values that had to be read from the database since the capacity last changed.</summary>
     public long ReloadedBytes => Interlocked.Read(ref _reloadedBytes);
 
-    /// <summary>Changes the capacity, and evicts everything. One thread may call it at a time.</summary>
+    /// <summary>The approximate bytes of all entries.</summary>
+    public long LiveBytes => _parts.Sum(static part => (long)part.Ring.LiveBytes);
+
+    /// <summary>The approximate bytes that removed entries still occupy.</summary>
+    public long GarbageBytes => _parts.Sum(static part => (long)part.Ring.UsedBytes) - LiveBytes;
+
+    /// <summary>Sets the capacity, keeps the newest entries that fit, and releases the garbage. One thread may call it at a time.</summary>
     public void Resize(long bytes)
     {
         foreach (var part in _parts)
         {
             lock (part.Gate)
             {
-                part.Allocate(bytes / Parts);
+                part.Resize(bytes / Parts);
             }
         }
 
@@ -76,17 +80,34 @@ internal sealed unsafe class ValueCache : IDisposable
     }
 
     /// <summary>Caches a value that a snapshot at write <paramref name="upTo"/> read from the database, unless it may have changed since.</summary>
-    public void Remember(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long upTo)
+    public void Remember(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long upTo, bool mayEvict)
     {
         Interlocked.Add(ref _reloadedBytes, value.IsEmpty ? 0 : key.Length + value.Length);
+        Load(key, value, upTo, mayEvict);
+    }
+
+    /// <summary>Like <see cref="Remember"/>, but it counts no miss. Returns false if the snapshot is too old.</summary>
+    public bool Load(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long upTo, bool mayEvict)
+    {
         var hash = KeyComparer.HashOf(key);
         var part = PartOf(hash);
         lock (part.Gate)
         {
-            if (part.Changed <= upTo)
+            if (part.Changed > upTo)
             {
-                part.Ring.Set(hash, key, value, upTo);
+                return false;
             }
+
+            if (mayEvict)
+            {
+                part.RingFor(key, value).Set(hash, key, value, upTo);
+            }
+            else
+            {
+                part.RingFor(key, value).Offer(hash, key, value, upTo);
+            }
+
+            return true;
         }
     }
 
@@ -98,7 +119,7 @@ internal sealed unsafe class ValueCache : IDisposable
         lock (part.Gate)
         {
             part.Changed = write;
-            part.Ring.Set(hash, key, value, write);
+            part.RingFor(key, value).Set(hash, key, value, write);
         }
     }
 
@@ -127,34 +148,8 @@ internal sealed unsafe class ValueCache : IDisposable
         }
     }
 
-    public void Dispose() => Array.ForEach(_parts, static part => part.Free());
+    public void Dispose() => Array.ForEach(_parts, static part => part.Dispose());
 
     // Shard by the highest bits. The ring selects buckets by the hash modulo their count, which is nearly independent of those bits.
-    private Part PartOf(int hash) => _parts[(uint)hash >> 26];
-
-    private sealed class Part
-    {
-        private void* _memory;
-
-        public Part(long bytes) => Allocate(bytes);
-
-        public Lock Gate { get; } = new();
-
-        public ValueRing Ring { get; private set; }
-
-        /// <summary>The number of the last write that changed this shard.</summary>
-        public long Changed { get; set; }
-
-        [MemberNotNull(nameof(Ring))]
-        public void Allocate(long bytes)
-        {
-            var capacity = (int)Math.Min(bytes, 1 << 30) / 4096 * 4096;
-            var memory = NativeMemory.Alloc((nuint)capacity);
-            Ring = new ValueRing((nint)memory, capacity);
-            Free();
-            _memory = memory;
-        }
-
-        public void Free() => NativeMemory.Free(_memory);
-    }
+    private ValueShard PartOf(int hash) => _parts[(uint)hash >> 26];
 }

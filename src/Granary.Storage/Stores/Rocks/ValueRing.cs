@@ -21,7 +21,7 @@ internal sealed unsafe class ValueRing
     // The number of consecutive hits, capped at FoundToTrust.
     private int _found;
 
-    // Both positions only increase. An entry is stored at its position modulo the capacity, and the bytes between the two are in use.
+    // An entry is stored at its position modulo the capacity, and the bytes between the two are in use.
     private long _oldest;
     private long _next;
 
@@ -31,8 +31,27 @@ internal sealed unsafe class ValueRing
     {
         _memory = (byte*)memory;
         _capacity = capacity;
+        MaxEntryBytes = capacity / 8;
+
+        // Entries are also added before the oldest one, and no position may be negative.
+        _oldest = _next = capacity;
         _buckets = new int[Math.Max(1, capacity / BytesPerBucket)];
     }
+
+    public int Capacity => _capacity;
+
+    /// <summary>The size of the largest entry that is cached; at most half of the capacity.</summary>
+    public int MaxEntryBytes { get; init; }
+
+    /// <summary>The bytes of the entries that can be found.</summary>
+    public int LiveBytes { get; private set; }
+
+    /// <summary>The bytes of those entries, and of the removed ones between them.</summary>
+    public int UsedBytes => (int)(_next - _oldest);
+
+    /// <summary>The bytes that a new entry takes.</summary>
+    public static int SizeOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
+        (sizeof(Entry) + key.Length + value.Length + Headroom + Alignment - 1) / Alignment * Alignment;
 
     /// <summary>Gets a key's value, and the write from which on it is valid.</summary>
     public bool TryGet(int hash, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out long since)
@@ -54,7 +73,7 @@ internal sealed unsafe class ValueRing
     /// <summary>Whether the bucket has an entry and no recent lookup has missed. Only a hint, so any thread may call it without a lock.</summary>
     public bool IsLikelyHere(int hash) => _found == FoundToTrust && BucketOf(hash) != 0;
 
-    /// <summary>Replaces the value of a key. An entry that is larger than an eighth of the ring is not cached.</summary>
+    /// <summary>Replaces the value of a key. An entry that is too large is not cached.</summary>
     public void Set(int hash, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long since)
     {
         var size = (long)sizeof(Entry) + key.Length + value.Length;
@@ -66,23 +85,50 @@ internal sealed unsafe class ValueRing
                 Unlink(entry);
             }
 
-            if (size > _capacity / 8)
+            if (size > MaxEntryBytes)
             {
                 return;
             }
 
-            entry = Allocate((int)(size + Headroom + Alignment - 1) / Alignment * Alignment);
-            entry->Hash = hash;
-            entry->KeyLength = key.Length;
-            key.CopyTo(new Span<byte>(KeyOf(entry), key.Length));
-            ref var bucket = ref BucketOf(hash);
-            entry->Next = bucket;
-            bucket = LinkTo(entry);
+            entry = Allocate(SizeOf(key, value));
+            Link(entry, hash, key);
         }
 
-        entry->Since = since;
-        entry->ValueLength = value.Length;
-        value.CopyTo(new Span<byte>(ValueOf(entry), value.Length));
+        Write(entry, value, since);
+    }
+
+    /// <summary>Adds a missing key if there is free space. It becomes the oldest entry, so no other is ever evicted for it.</summary>
+    public void Offer(int hash, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long since)
+    {
+        var size = SizeOf(key, value);
+        var before = (int)(_oldest % _capacity);
+        var padding = before < size ? before : 0;
+        if (size > MaxEntryBytes || UsedBytes + padding + size > _capacity || Find(hash, key) is not null)
+        {
+            return;
+        }
+
+        if (padding > 0)
+        {
+            Prepend(padding)->KeyLength = Entry.Free;
+        }
+
+        var entry = Prepend(size);
+        Link(entry, hash, key);
+        Write(entry, value, since);
+    }
+
+    /// <summary>Copies the entries of existing keys, oldest first, so that a smaller ring keeps the newest.</summary>
+    public void CopyTo(ValueRing target)
+    {
+        for (var position = _oldest; position < _next; position += AtPosition(position)->Size)
+        {
+            var entry = AtPosition(position);
+            if (entry->KeyLength != Entry.Free && entry->ValueLength > 0)
+            {
+                target.Set(entry->Hash, new(KeyOf(entry), entry->KeyLength), new(ValueOf(entry), entry->ValueLength), entry->Since);
+            }
+        }
     }
 
     public void Remove(int hash, ReadOnlySpan<byte> key)
@@ -98,6 +144,14 @@ internal sealed unsafe class ValueRing
     {
         Array.Clear(_buckets);
         _oldest = _next;
+        LiveBytes = 0;
+    }
+
+    private static void Write(Entry* entry, ReadOnlySpan<byte> value, long since)
+    {
+        entry->Since = since;
+        entry->ValueLength = value.Length;
+        value.CopyTo(new Span<byte>(ValueOf(entry), value.Length));
     }
 
     private static byte* KeyOf(Entry* entry) => (byte*)(entry + 1);
@@ -123,6 +177,17 @@ internal sealed unsafe class ValueRing
         return entry;
     }
 
+    private void Link(Entry* entry, int hash, ReadOnlySpan<byte> key)
+    {
+        entry->Hash = hash;
+        entry->KeyLength = key.Length;
+        key.CopyTo(new Span<byte>(KeyOf(entry), key.Length));
+        ref var bucket = ref BucketOf(hash);
+        entry->Next = bucket;
+        bucket = LinkTo(entry);
+        LiveBytes += entry->Size;
+    }
+
     /// <summary>Removes an entry from its bucket. Its memory is reused when the ring wraps around to it.</summary>
     private void Unlink(Entry* entry)
     {
@@ -133,6 +198,7 @@ internal sealed unsafe class ValueRing
         }
 
         link = entry->Next;
+        LiveBytes -= entry->Size;
         entry->KeyLength = Entry.Free;
     }
 
@@ -146,6 +212,14 @@ internal sealed unsafe class ValueRing
         }
 
         return Append(size);
+    }
+
+    private Entry* Prepend(int size)
+    {
+        _oldest -= size;
+        var entry = AtPosition(_oldest);
+        entry->Size = size;
+        return entry;
     }
 
     private Entry* Append(int size)

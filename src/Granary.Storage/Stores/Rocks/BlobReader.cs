@@ -1,0 +1,148 @@
+using Granary.Mvcc.Evaluation;
+using Granary.Storage.Binary;
+using Granary.Storage.Scans;
+
+namespace Granary.Storage.Stores.Rocks;
+
+/// <summary>Reads the large values for one cursor over the current versions: from the value cache, or in batches from blob files.</summary>
+/// <remarks>
+/// After a miss, a second cursor finds the next keys whose values are not cached either. One call reads them all, so that RocksDB searches
+/// each table block once, and reads each blob file in order. Batches start small, because the scan may end soon.
+/// </remarks>
+internal sealed unsafe class BlobReader(RocksStore store, RocksView view, byte[]? end) : IDisposable
+{
+    // RocksDB splits a larger batch.
+    private const int MaxBatchKeys = 32;
+    private const int BatchBytes = 512 << 10;
+
+    private readonly ByteWriter _current = new();
+
+    // The values that were read ahead, in key order, as native slices.
+    private readonly Queue<(byte[] Key, nint Slice)> _batch = new();
+    private RocksCursor? _lookahead;
+    private int _batchKeys = 1;
+
+    /// <summary>Returns the value of the cursor's current key.</summary>
+    public ReadOnlySpan<byte> Read(ReadOnlySpan<byte> key)
+    {
+        if (!_current.Written.IsEmpty || TryTakeFromBatch(key) || TryTakeFromCache(key))
+        {
+            return _current.Written;
+        }
+
+        if (ReadScope.Mode == ReadMode.CachedOnly)
+        {
+            throw new ColdReadException();
+        }
+
+        ReadBatch(UncachedKeysFrom(key));
+        return TryTakeFromBatch(key) ? _current.Written : throw new InvalidDataException("The store has no value for a key that it lists.");
+    }
+
+    public void OnMoved() => _current.Clear();
+
+    public void Dispose()
+    {
+        ClearBatch();
+        _lookahead?.Dispose();
+    }
+
+    private bool TryTakeFromCache(ReadOnlySpan<byte> key)
+    {
+        return store.Cache!.TryRead(key, view.UpTo, _current, Copy, out var copy) && copy is not null;
+
+        static ByteWriter Copy(ReadOnlySpan<byte> value, ByteWriter target)
+        {
+            target.Bytes(value);
+            return target;
+        }
+    }
+
+    private bool TryTakeFromBatch(ReadOnlySpan<byte> key)
+    {
+        while (_batch.TryPeek(out var next) && key.SequenceCompareTo(next.Key) >= 0)
+        {
+            if (key.SequenceEqual(next.Key))
+            {
+                _current.Bytes(RocksView.ValueOf(next.Slice));
+                view.Remember(key, _current.Written, ReadScope.Mode == ReadMode.Bulk ? ReadMode.Bulk : ReadMode.Scan);
+            }
+
+            Native.rocksdb_pinnableslice_destroy(_batch.Dequeue().Slice);
+        }
+
+        return !_current.Written.IsEmpty;
+    }
+
+    private List<byte[]> UncachedKeysFrom(ReadOnlySpan<byte> first)
+    {
+        List<byte[]> keys = [first.ToArray()];
+        if (_batchKeys == 1)
+        {
+            return keys;
+        }
+
+        _lookahead ??= new RocksCursor(store, view, RocksStore.CachedFamily, [], end, CursorKind.WithoutBlobs);
+        _lookahead.Seek(first);
+        for (var i = 1; i < _batchKeys && _lookahead.TryMoveNext() == CursorMove.KeyValue; i++)
+        {
+            if (_lookahead.Value.IsEmpty && !store.Cache!.TryRead(_lookahead.Key, view.UpTo, 0, static (_, _) => string.Empty, out _))
+            {
+                keys.Add(_lookahead.Key.ToArray());
+            }
+        }
+
+        return keys;
+    }
+
+    private void ReadBatch(List<byte[]> keys)
+    {
+        ClearBatch();
+        var starts = stackalloc byte*[MaxBatchKeys];
+        var lengths = stackalloc nuint[MaxBatchKeys];
+        var slices = stackalloc nint[MaxBatchKeys];
+        var errors = stackalloc byte*[MaxBatchKeys];
+        var joined = new ByteWriter();
+        keys.ForEach(key => joined.Bytes(key));
+        fixed (byte* first = joined.Written)
+        {
+            for (var i = 0; i < keys.Count; i++)
+            {
+                starts[i] = i == 0 ? first : starts[i - 1] + lengths[i - 1];
+                lengths[i] = (nuint)keys[i].Length;
+                errors[i] = null;
+            }
+
+            var family = store.HandleOf(RocksStore.CachedFamily);
+            Native.rocksdb_batched_multi_get_cf(store.Handle, view.Options, family, (nuint)keys.Count, starts, lengths, slices, errors, 1);
+        }
+
+        var largest = 1;
+        for (var i = 0; i < keys.Count; i++)
+        {
+            if (slices[i] != 0)
+            {
+                _batch.Enqueue((keys[i], slices[i]));
+                largest = Math.Max(largest, RocksView.ValueOf(slices[i]).Length);
+            }
+            else if (i > 0)
+            {
+                // If the scan gets this far, the key starts a batch and fails then.
+                Native.rocksdb_free(errors[i]);
+            }
+        }
+
+        RocksException.ThrowIf(errors[0]);
+
+        // Where misses are rare, the batches stay small, and so does the cost of looking ahead.
+        _batchKeys = Math.Clamp(BatchBytes / largest, 1, Math.Min(2 * keys.Count, MaxBatchKeys));
+    }
+
+    private void ClearBatch()
+    {
+        while (_batch.TryDequeue(out var unused))
+        {
+            Native.rocksdb_pinnableslice_destroy(unused.Slice);
+        }
+    }
+}
