@@ -8,6 +8,7 @@ using Granary.Snapshots.Ordering;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas.Records;
 using Granary.Storage.Replicas.Views;
+using Granary.Storage.Scans;
 
 namespace Granary.Snapshots;
 
@@ -71,8 +72,8 @@ public sealed class SnapshotExport : IDisposable
         var export = new SnapshotExport(view, member, records, space);
         try
         {
-            export.GatherLeases(view);
-            export.Plan(cancellationToken);
+            await ScanThreads.Bulk.Run(() => export.GatherLeases(view), cancellationToken);
+            await ScanThreads.Bulk.Run(() => export.Plan(cancellationToken), cancellationToken);
             return export;
         }
         catch

@@ -14,6 +14,7 @@ using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 using Granary.Replication.Transitions;
 using Granary.Storage.Replicas;
+using Granary.Storage.Scans;
 using Granary.Streams;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -34,7 +35,7 @@ public static class GranaryGrainsExtensions
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton(static provider => new LeaseClock(provider.GetRequiredService<TimeProvider>()));
         services.AddMetrics();
-        services.AddSingleton(new ScanSlots(2 * Environment.ProcessorCount, options.MaxWaitingScans));
+        services.AddSingleton(new ScanSlots(ScanThreads.Ranges.MaximumConcurrencyLevel, options.MaxWaitingScans));
         services.AddSingleton(new ResponseBudget(options.ResponseMemoryBytes, Environment.ProcessorCount));
         services.AddSingleton(new WatchBudget(options.ResponseMemoryBytes / 2));
         services.AddGranarySerialization();

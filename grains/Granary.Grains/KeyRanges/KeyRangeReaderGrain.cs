@@ -8,13 +8,17 @@ using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Storage.Replicas;
-using Granary.Storage.Replicas.Views;
+using Granary.Storage.Scans;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>Reads from this silo's replica. A short read runs in the grain's turn; a long one continues outside it, in steps.</summary>
+/// <summary>Reads from this silo's replica.</summary>
+/// <remarks>
+/// The first step of a range runs in the grain's turn, from the caches only. If it needs the disk, it starts again on a scan thread, where
+/// it does not wait for long scans. Further steps need a slot, and also run on a scan thread.
+/// </remarks>
 [StatelessWorker, Reentrant, GrainDirectory(KeyedGrainDirectory.OfThisSilo)]
 internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyRangeMetrics metrics) : Grain, IKeyRangeReaderGrain
 {
@@ -26,62 +30,34 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
     // The entries of one stream chunk that are scanned within the grain's turn.
     private const int EntriesPerTurn = 4096;
 
-    public ValueTask<RangeResponse?> Range(RangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    public async ValueTask<RangeResponse?> Range(
+        RangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
         using var span = GrainTrace.StartWork("evaluate", GrainTrace.Caller());
-        var view = replica.View();
-        RangeEvaluation? evaluation = null;
-        var goesOn = false;
-        try
+        using var view = replica.View();
+        EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
+        var first = await FirstStep.Run(() => new RangeEvaluation(request, view), EntriesPerStep, cancellationToken);
+        using var evaluation = first.Evaluation;
+        var response = first.IsComplete
+            ? evaluation.Response()
+            : await Scan(() => Finish(evaluation, reservation, cancellationToken), cancellationToken);
+        if (response is not null)
         {
-            EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
-            evaluation = new RangeEvaluation(request, view);
-            if (evaluation.Step(EntriesPerStep))
-            {
-                metrics.CountRange(start);
-                return new(evaluation.Response());
-            }
-
-            goesOn = true;
-        }
-        finally
-        {
-            if (!goesOn)
-            {
-                evaluation?.Dispose();
-                view.Dispose();
-            }
+            metrics.CountRange(start);
         }
 
-        return new(ContinueScan(view, evaluation, reservation, start, cancellationToken));
+        return response;
     }
 
-    public ValueTask<RangeChunk> ReadChunk(RangeRequest request, Caller caller, ByteString from, int maxKeyValues, CancellationToken cancellationToken)
+    public async ValueTask<RangeChunk> ReadChunk(
+        RangeRequest request, Caller caller, ByteString from, int maxKeyValues, CancellationToken cancellationToken)
     {
-        var view = replica.View();
-        ChunkEvaluation? evaluation = null;
-        var goesOn = false;
-        try
-        {
-            EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
-            evaluation = new ChunkEvaluation(view, request, from, maxKeyValues);
-            if (evaluation.Step(EntriesPerTurn))
-            {
-                return new(evaluation.Chunk());
-            }
-
-            goesOn = true;
-        }
-        finally
-        {
-            if (!goesOn)
-            {
-                (evaluation as IDisposable ?? view).Dispose();
-            }
-        }
-
-        return new(ContinueScan(evaluation, cancellationToken));
+        using var view = replica.View();
+        EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
+        var first = await FirstStep.Run(() => new ChunkEvaluation(view, request, from, maxKeyValues), EntriesPerTurn, cancellationToken);
+        using var evaluation = first.Evaluation;
+        return first.IsComplete ? evaluation.Chunk() : await Scan(() => Finish(evaluation, cancellationToken), cancellationToken);
     }
 
     public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
@@ -131,57 +107,39 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
             },
             cancellationToken));
 
-    private async Task<RangeResponse?> ContinueScan(
-        ReplicaView view, RangeEvaluation evaluation, ResponseReservation? reservation, long start, CancellationToken cancellationToken)
+    // Returns null if the budget has no memory for the response.
+    private static RangeResponse? Finish(RangeEvaluation evaluation, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
-        using (view)
-        using (evaluation)
+        do
         {
-            return await Scan(
-                () =>
-                {
-                    do
-                    {
-                        cancellationToken.ThrowIfCancellationRequested();
-                        if ((evaluation.LargePageBytes is { } expected && reservation?.TryTake(expected) is false)
-                            || reservation?.TryGrowTo(evaluation.Bytes) is false)
-                        {
-                            return null;
-                        }
+            cancellationToken.ThrowIfCancellationRequested();
+            if ((evaluation.LargePageBytes is { } expected && reservation?.TryTake(expected) is false)
+                || reservation?.TryGrowTo(evaluation.Bytes) is false)
+            {
+                return null;
+            }
 
-                        if (reservation is { IsTaken: true, EncodedKeyValues: { } keyValues })
-                        {
-                            evaluation.WriteTo(keyValues);
-                        }
-                    }
-                    while (!evaluation.Step(EntriesPerStep));
-
-                    reservation?.GrowTo(evaluation.Bytes);
-                    reservation?.EndReading();
-                    metrics.CountRange(start);
-                    return evaluation.Response();
-                },
-                cancellationToken);
+            if (reservation is { IsTaken: true, EncodedKeyValues: { } keyValues })
+            {
+                evaluation.WriteTo(keyValues);
+            }
         }
+        while (!evaluation.Step(EntriesPerStep));
+
+        reservation?.GrowTo(evaluation.Bytes);
+        reservation?.EndReading();
+        return evaluation.Response();
     }
 
-    private async Task<RangeChunk> ContinueScan(ChunkEvaluation evaluation, CancellationToken cancellationToken)
+    private static RangeChunk Finish(ChunkEvaluation evaluation, CancellationToken cancellationToken)
     {
-        using (evaluation)
+        do
         {
-            return await Scan(
-                () =>
-                {
-                    do
-                    {
-                        cancellationToken.ThrowIfCancellationRequested();
-                    }
-                    while (!evaluation.Step(EntriesPerStep));
-
-                    return evaluation.Chunk();
-                },
-                cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
         }
+        while (!evaluation.Step(EntriesPerStep));
+
+        return evaluation.Chunk();
     }
 
     // Even a range with a limit may scan all its keys, to sort or count them.
@@ -195,7 +153,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         try
         {
             using var slot = await slots.Take(cancellationToken);
-            return await Task.Run(scan, cancellationToken);
+            return await ScanThreads.Ranges.Run(scan, cancellationToken);
         }
         catch (OperationCanceledException)
         {

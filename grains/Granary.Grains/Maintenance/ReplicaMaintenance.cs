@@ -1,6 +1,7 @@
 using Granary.Mvcc.Errors;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;
+using Granary.Storage.Scans;
 using Granary.Storage.Stores;
 
 namespace Granary.Grains.Maintenance;
@@ -40,7 +41,7 @@ public sealed class ReplicaMaintenance(Replica replica) : IDisposable
         await _turn.WaitAsync(cancellationToken);
         try
         {
-            return await Task.Run(work, cancellationToken);
+            return await ScanThreads.Bulk.Run(work, cancellationToken);
         }
         finally
         {

@@ -6,6 +6,7 @@ using Granary.Replication;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
+using Granary.Storage.Scans;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;
 
@@ -26,8 +27,12 @@ internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICom
     {
         await leadership.WaitForRevision(new StoreRevision(revision), cancellationToken);
         using var view = replica.View();
-        return leadership.MemberId == 0 || revision < view.CompactedRevision
-            ? null
-            : new ReplicaHash(leadership.MemberId, await Task.Run(() => StateHash.Of(view, revision, cancellationToken), cancellationToken), view.CompactedRevision);
+        if (leadership.MemberId == 0 || revision < view.CompactedRevision)
+        {
+            return null;
+        }
+
+        var hash = await ScanThreads.Bulk.Run(() => StateHash.Of(view, revision, cancellationToken), cancellationToken);
+        return new ReplicaHash(leadership.MemberId, hash, view.CompactedRevision);
     }
 }

@@ -1,4 +1,5 @@
 using Granary.Storage.Replicas;
+using Granary.Storage.Scans;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
@@ -17,7 +18,7 @@ internal sealed partial class UsageScans(Replica replica, TimeProvider time, ILo
         while (true)
         {
             var replaced = replica.Content.Replaced;
-            await Scan(replica.Sizes.Scan, "size estimates", stoppingToken);
+            await Scan(ScanThreads.Bulk, replica.Sizes.Scan, "size estimates", stoppingToken);
             await replaced.WaitAsync(stoppingToken);
         }
     }
@@ -27,17 +28,19 @@ internal sealed partial class UsageScans(Replica replica, TimeProvider time, ILo
         while (true)
         {
             await replica.Quotas.WaitForUncounted(stoppingToken);
-            await Scan(replica.Quotas.Count, "quotas", stoppingToken);
+
+            // Writes to the prefix wait for this count, so it must not wait for a snapshot.
+            await Scan(ScanThreads.Ranges, replica.Quotas.Count, "quotas", stoppingToken);
         }
     }
 
-    private async Task Scan(Action<CancellationToken> scan, string purpose, CancellationToken stoppingToken)
+    private async Task Scan(ScanThreads threads, Action<CancellationToken> scan, string purpose, CancellationToken stoppingToken)
     {
         while (true)
         {
             try
             {
-                await Task.Factory.StartNew(() => scan(stoppingToken), stoppingToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+                await threads.Run(() => scan(stoppingToken), stoppingToken);
                 return;
             }
             catch (Exception exception) when (!stoppingToken.IsCancellationRequested)

@@ -14,6 +14,7 @@ using Granary.Mvcc.Limits;
 using Granary.Protos.Admin;
 using Granary.Replication.Engines;
 using Granary.Storage.Replicas;
+using Granary.Storage.Scans;
 using Grpc.Core;
 
 namespace Granary.Api.Services;
@@ -35,7 +36,7 @@ internal sealed class KeyspaceAdminService(
         using var slot = await _reports.Take(call.CancellationToken);
         var load = await loads.Collect(watchedPrefix: null, call.CancellationToken);
         var coverage = load.ToCoverage(!replica.Sizes.IsComplete);
-        var ranges = await Report(() => RangeReport.Build(replica, load.Requests), call.CancellationToken);
+        var ranges = await ScanThreads.Ranges.Run(() => RangeReport.Build(replica, load.Requests), call.CancellationToken);
         ranges.ForEach(range => range.Grain = router.GrainOf(new RangeId(range.Id)));
         return new RangeListResponse { Header = member.NewHeader(), Ranges = { ranges }, Coverage = coverage };
     }
@@ -59,7 +60,7 @@ internal sealed class KeyspaceAdminService(
         UsageReport.Check(request);
         using var slot = await _reports.Take(call.CancellationToken);
         var load = await loads.Collect(request.Prefix, call.CancellationToken);
-        var response = await Report(() => UsageReport.Build(request, caller, replica, load), call.CancellationToken);
+        var response = await ScanThreads.Ranges.Run(() => UsageReport.Build(request, caller, replica, load), call.CancellationToken);
         response.Header = member.NewHeader();
         return response;
     }
@@ -94,9 +95,6 @@ internal sealed class KeyspaceAdminService(
     }
 
     public void Dispose() => _reports.Dispose();
-
-    private static Task<T> Report<T>(Func<T> build, CancellationToken cancellationToken) =>
-        Task.Factory.StartNew(build, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     private LimitStatus StatusOf(Limit limit)
     {

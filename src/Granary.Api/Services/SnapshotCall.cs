@@ -8,6 +8,7 @@ using Granary.Protos;
 using Granary.Snapshots;
 using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
+using Granary.Storage.Scans;
 using Grpc.Core;
 
 namespace Granary.Api.Services;
@@ -75,7 +76,7 @@ internal sealed class SnapshotCall(
 
         // Pages are produced and hashed while earlier ones are being sent.
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var making = Task.Run(() => Make(export, hash, empty.Reader, full.Writer, ends.Token), CancellationToken.None);
+        var making = Make(export, hash, empty.Reader, full.Writer, ends.Token);
         try
         {
             var left = export.Layout.SizeBytes;
@@ -116,24 +117,36 @@ internal sealed class SnapshotCall(
     {
         try
         {
-            while (true)
+            do
             {
-                var buffer = await empty.ReadAsync(cancellationToken);
-                var length = export.Read(ref buffer, BlobBytes);
-                if (length == 0)
-                {
-                    break;
-                }
-
-                hash.AppendData(buffer, 0, length);
-                await full.WriteAsync(new ArraySegment<byte>(buffer, 0, length), cancellationToken);
+                await empty.WaitToReadAsync(cancellationToken);
             }
+            while (await ScanThreads.Steps.Run(FillBuffers, cancellationToken));
 
             full.Complete();
         }
         catch (Exception exception)
         {
             full.TryComplete(exception);
+        }
+
+        // Returns false at the end. It never waits for the client, which would keep a scan thread from other work.
+        bool FillBuffers()
+        {
+            for (var i = 0; i < Buffers && empty.TryRead(out var buffer); i++)
+            {
+                var length = export.Read(ref buffer, BlobBytes);
+                if (length == 0)
+                {
+                    return false;
+                }
+
+                // The channel has capacity for all buffers.
+                hash.AppendData(buffer, 0, length);
+                full.TryWrite(new ArraySegment<byte>(buffer, 0, length));
+            }
+
+            return true;
         }
     }
 }

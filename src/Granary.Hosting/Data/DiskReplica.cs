@@ -5,6 +5,7 @@ using Granary.Replication.Migrations;
 using Granary.Settings;
 using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
+using Granary.Storage.Scans;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;
 using Granary.Storage.Stores.WriteBuffer;
@@ -118,7 +119,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     {
         if (store.SizeBytes <= VerifiedAtStartBytes)
         {
-            await Task.Run(store.Verify, cancellationToken).ConfigureAwait(false);
+            await ScanThreads.Bulk.Run(store.Verify, cancellationToken).ConfigureAwait(false);
         }
 
         store.BeginCompactions();

@@ -12,7 +12,7 @@ namespace Granary.Mvcc.Evaluation;
 /// Evaluates one Range request on one state, in bounded steps, so that a long scan can be canceled between two steps. The order of fetch,
 /// count, filter, sort and truncate is etcd's, because clients can observe its effects.
 /// </summary>
-public sealed class RangeEvaluation : IDisposable
+public sealed class RangeEvaluation : ISteppedEvaluation
 {
     private readonly RangeRequest _request;
     private readonly IKeyspaceView _view;

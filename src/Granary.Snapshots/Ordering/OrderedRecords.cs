@@ -1,3 +1,4 @@
+using Granary.Storage.Scans;
 using Granary.Storage.Stores;
 
 namespace Granary.Snapshots.Ordering;
@@ -81,7 +82,6 @@ internal sealed class OrderedRecords : IDisposable
             await Task.WhenAll(scans).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        // The token does not prevent a task from starting, so every scan runs and is awaited.
-        static Task Start(Action scan) => Task.Run(scan, CancellationToken.None);
+        Task Start(Action scan) => ScanThreads.Bulk.Run(scan, failed.Token);
     }
 }

@@ -1,4 +1,5 @@
 using Granary.Storage.Replicas;
+using Granary.Storage.Scans;
 
 namespace Granary.Streams.Reading;
 
@@ -16,7 +17,7 @@ internal sealed class CatchUpLoop(FanOut fanOut, Replica replica, Action<Excepti
     private Task _scan = Task.CompletedTask;
 
     /// <summary>Starts the loop if it has work and is not running. The caller holds the lock.</summary>
-    /// <param name="scheduler">Plans and completes the passes. Their scans run on the thread pool.</param>
+    /// <param name="scheduler">Plans and completes the passes. Their scans run on scan threads.</param>
     public void StartIfNeeded(TaskScheduler scheduler)
     {
         if (!_isRunning && fanOut.NeedsPass)
@@ -70,8 +71,7 @@ internal sealed class CatchUpLoop(FanOut fanOut, Replica replica, Action<Excepti
                 return null;
             }
 
-            _scan = Task.Factory.StartNew(
-                () => pass.Run(replica), CancellationToken.None, TaskCreationOptions.PreferFairness, TaskScheduler.Default);
+            _scan = ScanThreads.Steps.Run(() => pass.Run(replica), CancellationToken.None);
             return pass;
         }
     }

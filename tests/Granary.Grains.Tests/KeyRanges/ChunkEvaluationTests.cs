@@ -17,12 +17,13 @@ public sealed class ChunkEvaluationTests
         }
 
         var request = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
-        using var evaluation = new ChunkEvaluation(store.Replica.View(), request, request.Key, maxKeyValues: 1000);
+        using var view = store.Replica.View();
+        using var evaluation = new ChunkEvaluation(view, request, request.Key, maxKeyValues: 1000);
         Assert.True(evaluation.Step(100));
         var chunk = evaluation.Chunk();
         Assert.Equal((2, false), (chunk.Part.Kvs.Count, chunk.IsLast));
 
-        using var rest = new ChunkEvaluation(store.Replica.View(), request, ByteString.CopyFromUtf8("k4"), maxKeyValues: 1000);
+        using var rest = new ChunkEvaluation(view, request, ByteString.CopyFromUtf8("k4"), maxKeyValues: 1000);
         Assert.True(rest.Step(100));
         Assert.Equal((1, true), (rest.Chunk().Part.Kvs.Count, rest.Chunk().IsLast));
     }

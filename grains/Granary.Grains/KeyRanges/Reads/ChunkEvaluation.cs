@@ -8,7 +8,7 @@ using Granary.Storage.Replicas.Views;
 namespace Granary.Grains.KeyRanges.Reads;
 
 /// <summary>Reads one chunk of a range on one state, in steps of bounded length.</summary>
-internal sealed class ChunkEvaluation : IDisposable
+internal sealed class ChunkEvaluation : ISteppedEvaluation
 {
     // Large values may follow the small ones from which the number of key-values was chosen.
     private const long MaxBytes = 1 << 20;
@@ -73,9 +73,5 @@ internal sealed class ChunkEvaluation : IDisposable
     /// <summary>The chunk, once all steps are done.</summary>
     public RangeChunk Chunk() => new(_part, _revision, _view.Revision, _isLast);
 
-    public void Dispose()
-    {
-        _cursor?.Dispose();
-        _view.Dispose();
-    }
+    public void Dispose() => _cursor?.Dispose();
 }
