@@ -79,6 +79,9 @@ internal static partial class Libc
     [LibraryImport(Library, EntryPoint = "mallopt")]
     public static partial int SetAllocatorOption(int option, int value);
 
+    [LibraryImport(Library, EntryPoint = "malloc_trim")]
+    public static partial int TrimHeap(nuint keptBytes);
+
     public readonly record struct Limit(ulong Current, ulong Highest);
 
     public readonly record struct Time(long Seconds, long Nanoseconds);

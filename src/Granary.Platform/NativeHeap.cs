@@ -24,6 +24,15 @@ public static class NativeHeap
     /// </summary>
     public static void Share() => _ = IsBound.Value;
 
+    /// <summary>Returns the free pages within the heap to the system. Only glibc needs and supports that.</summary>
+    public static void Trim()
+    {
+        if (OperatingSystem.IsLinux() && !SystemLibraries.IsMusl)
+        {
+            _ = Libc.TrimHeap(0);
+        }
+    }
+
     private static bool Bind()
     {
         if (!OperatingSystem.IsLinux())

@@ -97,18 +97,18 @@ public sealed class ValueCacheTests
         using var place = new StorePlace(onDisk: true);
         using var store = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ValueCacheBytes = CacheBytes });
         Enumerable.Range(0, Keys).ToList().ForEach(key => Apply(store, new Step('p', key, new byte[ValueBytes])));
-        store.FitCaches(Keys * ValueBytes, maxExtraBytes: 1 << 30);
+        store.FitMemory(Keys * ValueBytes, maxExtraBytes: 1 << 30);
         Assert.Equal(CacheBytes, store.Cache!.CapacityBytes);
 
         ReadAll();
-        store.FitCaches(Keys * ValueBytes, maxExtraBytes: 2 * CacheBytes);
+        store.FitMemory(Keys * ValueBytes, maxExtraBytes: 2 * CacheBytes);
         Assert.Equal(2 * CacheBytes, store.Cache.CapacityBytes);
 
         ReadAll();
-        store.FitCaches(2 * Keys * ValueBytes, maxExtraBytes: 1 << 30);
+        store.FitMemory(2 * Keys * ValueBytes, maxExtraBytes: 1 << 30);
         Assert.Equal(ReadAll(), ReadAll());
 
-        store.FitCaches(liveBytes: 0, maxExtraBytes: 1 << 30);
+        store.FitMemory(liveBytes: 0, maxExtraBytes: 1 << 30);
         Assert.Equal(CacheBytes, store.Cache.CapacityBytes);
 
         long ReadAll()

@@ -21,7 +21,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     private DirectoryLock? _lock;
     private RocksStoreOptions? _storeOptions;
     private RocksStore? _store;
-    private CacheGrowth? _caches;
+    private MemoryUpkeep? _memory;
     private StoreUpkeep? _upkeep;
 
     public DataDirectory Directory => directory;
@@ -83,7 +83,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
             throw;
         }
 
-        _caches = options.CacheGrowthBytes > 0 ? new CacheGrowth(Replica, _store!, options.CacheGrowthBytes) : null;
+        _memory = new MemoryUpkeep(Replica, lagging, _store!, options.CacheGrowthBytes, TimeProvider.System);
         Verified = Verify(_store!, cancellationToken);
         return Replica;
     }
@@ -102,7 +102,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     {
         // Closing the store while it is still being verified would crash the process in native code.
         Verified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
-        _caches?.Dispose();
+        _memory?.Dispose();
         _upkeep?.Dispose();
         if (Replica is not null)
         {

@@ -5,7 +5,7 @@ namespace Granary.Hosting.Data;
 
 /// <summary>
 /// Checks a store for failures of its background work, makes it use blob files once it gets many large values, and collects their garbage,
-/// until it is disposed.
+/// until it is disposed. An idle store without large values is not polled.
 /// </summary>
 internal sealed partial class StoreUpkeep : IDisposable
 {
@@ -17,23 +17,31 @@ internal sealed partial class StoreUpkeep : IDisposable
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(30);
 
-    private readonly PeriodicTimer _timer = new(Interval);
+    // Other processes can fill the disk, which makes a garbage collection due without any activity of the store.
+    private static readonly TimeSpan IdleBlobInterval = TimeSpan.FromSeconds(10);
+
+    private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <param name="store">The store. Closing it aborts a garbage collection, and waits for that.</param>
     /// <param name="mayUseBlobFiles">Returns whether the store may start to use blob files now.</param>
     /// <param name="logger">Logs that start, and failures.</param>
     public StoreUpkeep(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger) => _ = Run(store, mayUseBlobFiles, logger);
 
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _disposed.TrySetResult();
 
     private async Task Run(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger)
     {
-        while (await _timer.WaitForNextTickAsync().ConfigureAwait(false))
+        var activity = store.Activity.Next();
+        while (await Wait(_disposed.Task, Interval).ConfigureAwait(false))
         {
             try
             {
+                // Read before the check, so that work that fails after the check is followed by another.
+                var isBusy = activity.IsCompleted || store.Statistics is not { RunningCompactionsCount: 0, RunningFlushesCount: 0 };
+                activity = store.Activity.Next();
                 store.CheckForFailure();
-                if (!store.UsesBlobFiles && store.LargeValueBytes >= MinLargeValueBytes && mayUseBlobFiles())
+                var wantsBlobFiles = !store.UsesBlobFiles && store.LargeValueBytes >= MinLargeValueBytes;
+                if (wantsBlobFiles && mayUseBlobFiles())
                 {
                     store.UseBlobFiles();
                     LogStarted(logger);
@@ -45,18 +53,30 @@ internal sealed partial class StoreUpkeep : IDisposable
                         () => store.CollectGarbage(MinGarbageBytes), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
                 }
 
-                _timer.Period = Interval;
+                if (!isBusy && !wantsBlobFiles)
+                {
+                    await Wait(activity, store.UsesBlobFiles ? IdleBlobInterval : Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+                }
             }
             catch (Exception exception) when (exception is IOException or RocksException)
             {
                 LogFailed(logger, exception.Message);
-                _timer.Period = RetryInterval;
+                await Wait(_disposed.Task, RetryInterval).ConfigureAwait(false);
             }
             catch (ObjectDisposedException)
             {
                 return;
             }
         }
+    }
+
+    // Waits for a task or a timeout. Returns false if this instance has been disposed of.
+    private async Task<bool> Wait(Task task, TimeSpan timeout)
+    {
+        using var ended = new CancellationTokenSource();
+        await Task.WhenAny(task, _disposed.Task, Task.Delay(timeout, ended.Token)).ConfigureAwait(false);
+        await ended.CancelAsync().ConfigureAwait(false);
+        return !_disposed.Task.IsCompleted;
     }
 
     [LoggerMessage(1, LogLevel.Information, "Large values are now stored in blob files. Releases without them cannot open this store.")]

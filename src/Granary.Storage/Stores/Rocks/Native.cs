@@ -209,6 +209,18 @@ internal static unsafe partial class Native
 
     // Options, with which it is opened.
     [LibraryImport(Library)]
+    public static partial nint rocksdb_write_buffer_manager_create(nuint bytes, byte allowsStall);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_write_buffer_manager_set_buffer_size(nint manager, nuint bytes);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_write_buffer_manager_destroy(nint manager);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_stats_persist_period_sec(nint options, uint seconds);
+
+    [LibraryImport(Library)]
     public static partial nint rocksdb_options_create();
 
     [LibraryImport(Library)]
@@ -221,7 +233,7 @@ internal static unsafe partial class Native
     public static partial void rocksdb_options_set_create_missing_column_families(nint options, byte value);
 
     [LibraryImport(Library)]
-    public static partial void rocksdb_options_set_db_write_buffer_size(nint options, nuint bytes);
+    public static partial void rocksdb_options_set_write_buffer_manager(nint options, nint manager);
 
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_max_open_files(nint options, int count);

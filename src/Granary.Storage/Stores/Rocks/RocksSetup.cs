@@ -36,15 +36,15 @@ internal sealed unsafe class RocksSetup : IDisposable
     private const ulong SyncBytes = 1 << 20;
 
     private readonly RocksStoreOptions _options;
-    private readonly nint _cache;
+    private readonly StoreMemory _memory;
     private readonly bool _usesBlobFiles;
     private readonly nint _database;
     private readonly nint[] _families;
 
-    public RocksSetup(RocksStoreOptions options, nint blockCache, bool usesBlobFiles)
+    public RocksSetup(RocksStoreOptions options, StoreMemory memory, bool usesBlobFiles)
     {
         _options = options;
-        _cache = blockCache;
+        _memory = memory;
         _usesBlobFiles = usesBlobFiles;
         _database = Database();
         _families = [.. Families.All.Select(OfFamily), .. usesBlobFiles ? [OfFamily(Family.Meta)] : Array.Empty<nint>()];
@@ -92,10 +92,11 @@ internal sealed unsafe class RocksSetup : IDisposable
         var database = Native.rocksdb_options_create();
         Native.rocksdb_options_set_create_if_missing(database, 1);
         Native.rocksdb_options_set_create_missing_column_families(database, 1);
-        Native.rocksdb_options_set_db_write_buffer_size(database, (nuint)_options.MemtableBytes);
+        Native.rocksdb_options_set_write_buffer_manager(database, _memory.Memtables);
         Native.rocksdb_options_set_max_open_files(database, _options.MaxOpenFiles);
         Native.rocksdb_options_set_keep_log_file_num(database, 2);
         Native.rocksdb_options_set_stats_dump_period_sec(database, 0);
+        Native.rocksdb_options_set_stats_persist_period_sec(database, 0);
         Native.rocksdb_options_set_info_log_level(database, WarningsOnly);
         Native.rocksdb_options_set_atomic_flush(database, 1);
         Native.rocksdb_options_set_max_background_jobs(database, 2);
@@ -161,7 +162,7 @@ internal sealed unsafe class RocksSetup : IDisposable
     private nint Table(Family family)
     {
         var table = Native.rocksdb_block_based_options_create();
-        Native.rocksdb_block_based_options_set_block_cache(table, _cache);
+        Native.rocksdb_block_based_options_set_block_cache(table, _memory.Blocks);
         Native.rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
         Native.rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
         Native.rocksdb_block_based_options_set_block_size(table, family is Family.Latest ? SmallBlockBytes : BlockBytes);

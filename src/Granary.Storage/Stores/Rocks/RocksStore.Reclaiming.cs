@@ -158,6 +158,7 @@ public sealed unsafe partial class RocksStore
         finally
         {
             Native.rocksdb_compactoptions_destroy(options);
+            Activity.Signal();
             Leave();
         }
     }

@@ -14,7 +14,7 @@ public sealed unsafe partial class RocksStore : IStore
 
     private readonly nint[] _handles;
     private readonly RocksWriter _writer;
-    private readonly StoreCaches _caches;
+    private readonly StoreMemory _memory;
     private readonly string _directory;
     private readonly bool _isReadOnly;
     private readonly bool _compactsImmediately;
@@ -42,16 +42,16 @@ public sealed unsafe partial class RocksStore : IStore
         }
 
         _compactsImmediately = options.CompactsImmediately;
-        _caches = new StoreCaches(options);
+        _memory = new StoreMemory(options);
         try
         {
             _usesBlobFiles = IsIn(_directory) && RocksProbe.ListFamilies(_directory).Contains(BlobFiles.Marker);
-            using var setup = new RocksSetup(options, _caches.Blocks, _usesBlobFiles);
+            using var setup = new RocksSetup(options, _memory, _usesBlobFiles);
             (Handle, _handles) = setup.Open();
         }
         catch (RocksException exception)
         {
-            _caches.Dispose();
+            _memory.Dispose();
             throw exception.IsFull ? new StoreFullException(options.Directory, exception) : new StoreDamagedException(options.Directory, exception);
         }
 
@@ -63,11 +63,14 @@ public sealed unsafe partial class RocksStore : IStore
     /// <summary>Whether there is a store in a directory.</summary>
     public static bool IsIn(string directory) => File.Exists(Path.Combine(directory, "CURRENT"));
 
+    /// <summary>Signaled by writes, flushes, rewrites and misses of the value cache.</summary>
+    public StoreActivity Activity { get; } = new();
+
     /// <summary>The native database.</summary>
     internal nint Handle { get; }
 
     /// <summary>The newest values of <see cref="CachedFamily"/>, or null.</summary>
-    internal ValueCache? Cache => _caches.Values;
+    internal ValueCache? Cache => _memory.Values;
 
     /// <summary>The number of skipped entries after which a cursor pauses.</summary>
     internal int EntriesPerPause { get; }
@@ -153,22 +156,6 @@ public sealed unsafe partial class RocksStore : IStore
         }
     }
 
-    /// <summary>Lets the caches grow beyond their configured sizes, or shrink back. One thread may call it at a time.</summary>
-    /// <param name="liveBytes">The size of the current keys and values.</param>
-    /// <param name="maxExtraBytes">The limit on the growth of both caches together.</param>
-    public void FitCaches(double liveBytes, long maxExtraBytes)
-    {
-        Enter();
-        try
-        {
-            _caches.Fit(liveBytes, maxExtraBytes);
-        }
-        finally
-        {
-            Leave();
-        }
-    }
-
     public IStoreBatch CreateBatch() => new RocksBatch();
 
     public void Write(IStoreBatch batch)
@@ -209,6 +196,7 @@ public sealed unsafe partial class RocksStore : IStore
         finally
         {
             Native.rocksdb_flushoptions_destroy(options);
+            Activity.Signal();
             Leave();
         }
     }
@@ -243,6 +231,7 @@ public sealed unsafe partial class RocksStore : IStore
         using var writing = _writing.EnterScope();
         try
         {
+            Activity.Signal();
             _writer.Write(changes);
         }
         catch (RocksException exception) when (exception.IsFull)
@@ -346,7 +335,7 @@ public sealed unsafe partial class RocksStore : IStore
         Array.ForEach(_handles, Native.rocksdb_column_family_handle_destroy);
         Native.rocksdb_close(Handle);
         _writer.Dispose();
-        _caches.Dispose();
+        _memory.Dispose();
     }
 
     // RocksDB creates files with the umask of the process. Until this runs, only the mode of the directory protects them.

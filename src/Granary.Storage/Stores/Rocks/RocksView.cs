@@ -65,9 +65,15 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
     /// <summary>Passes a value that the value cache lacked to that cache.</summary>
     public void Remember(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadMode mode)
     {
-        if (mode != ReadMode.Bulk)
+        if (mode == ReadMode.Bulk)
         {
-            store.Cache!.Remember(key, value, upTo, mayEvict: mode == ReadMode.Lookup);
+            return;
+        }
+
+        store.Cache!.Remember(key, value, upTo, mayEvict: mode == ReadMode.Lookup);
+        if (!value.IsEmpty)
+        {
+            store.Activity.Signal();
         }
     }
 

@@ -20,6 +20,9 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
     /// <inheritdoc cref="RocksStore.LargeValueBytes"/>
     public long LargeValueBytes => Interlocked.Read(ref _largeValueBytes);
 
+    /// <summary>The size of all batches so far.</summary>
+    public long WrittenBytes { get; private set; }
+
     private long NextWrite => _writes + 1;
 
     /// <summary>Writes all of the changes, or none.</summary>
@@ -79,6 +82,13 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
         }
     }
 
+    /// <summary>Frees the memory of the native batch. Call it between writes.</summary>
+    public void ReleaseBuffer()
+    {
+        Native.rocksdb_writebatch_destroy(_batch);
+        _batch = Native.rocksdb_writebatch_create();
+    }
+
     public void Dispose()
     {
         Native.rocksdb_writebatch_destroy(_batch);
@@ -98,10 +108,10 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
     {
         nuint bytes;
         Native.rocksdb_writebatch_data(_batch, &bytes);
+        WrittenBytes += (long)bytes;
         if (bytes > BytesKept)
         {
-            Native.rocksdb_writebatch_destroy(_batch);
-            _batch = Native.rocksdb_writebatch_create();
+            ReleaseBuffer();
         }
         else
         {

@@ -34,6 +34,9 @@ internal sealed class ChangeTable
         Clear();
     }
 
+    /// <summary>The capacity for keys and values.</summary>
+    public int CapacityBytes => _bytes.Length;
+
     public int Count { get; private set; }
 
     /// <summary>Bytes of keys and values.</summary>

@@ -6,17 +6,20 @@ namespace Granary.Storage.Stores.WriteBuffer;
 /// A pool of tables. A table is recycled after its last reference is released. The number of tables is bounded, regardless of how many snapshots are held and
 /// for how long.
 /// </summary>
-/// <param name="tableBytes">The capacity of each table for keys and values.</param>
-internal sealed class ChangeTables(int tableBytes)
+/// <param name="maxTableBytes">The capacity for keys and values to which the tables grow.</param>
+internal sealed class ChangeTables(int maxTableBytes)
 {
     /// <summary>Two are enough unless snapshots are held: one is written while the other is drained.</summary>
     public const int MaxInUse = 8;
 
     private const int MaxSpares = 2;
+    private const int FirstTableBytes = 256 << 10;
+    private const long GrowthFactor = 4;
 
     private readonly ConcurrentQueue<ChangeTable> _spares = new();
     private readonly Shared<ChangeTable> _withoutSpace = new(new ChangeTable(0), static _ => { });
     private int _inUse;
+    private volatile int _tableBytes = Math.Min(FirstTableBytes, maxTableBytes);
 
     /// <summary>Returns a reference to an empty table, which has zero capacity while too many are in use. Not thread-safe.</summary>
     public Shared<ChangeTable> Take()
@@ -26,16 +29,27 @@ internal sealed class ChangeTables(int tableBytes)
             return _withoutSpace.Hold();
         }
 
-        var table = _spares.TryDequeue(out var spare) ? spare : new ChangeTable(tableBytes);
+        var table = _spares.TryDequeue(out var spare) && HasCurrentSize(spare) ? spare : new ChangeTable(_tableBytes);
         Interlocked.Increment(ref _inUse);
         return new(table, Recycle);
     }
 
-    public bool IsWithoutSpace(Shared<ChangeTable> table) => ReferenceEquals(table, _withoutSpace);
+    /// <summary>Whether a table is as large as a new one would be.</summary>
+    public bool HasCurrentSize(ChangeTable table) => table.CapacityBytes == _tableBytes;
+
+    /// <summary>Makes later tables larger, up to the limit. Not thread-safe.</summary>
+    public void Grow() => _tableBytes = (int)Math.Min(GrowthFactor * _tableBytes, maxTableBytes);
+
+    /// <summary>Makes later tables as small as the first, and drops the spare ones. Not thread-safe.</summary>
+    public void Shrink()
+    {
+        _tableBytes = Math.Min(FirstTableBytes, maxTableBytes);
+        _spares.Clear();
+    }
 
     private void Recycle(ChangeTable table)
     {
-        if (_spares.Count < MaxSpares)
+        if (_spares.Count < MaxSpares && HasCurrentSize(table))
         {
             table.Clear();
             _spares.Enqueue(table);

@@ -66,8 +66,8 @@ public sealed class WriteBufferStore : IStore
 
     /// <param name="store">The underlying store. This instance becomes its only writer and disposes of it.</param>
     /// <param name="tableBytes">
-    /// The capacity of one table, in bytes of keys and values. A larger batch is written directly to RocksDB. So is a batch with a range
-    /// deletion, and every batch while snapshots hold all tables.
+    /// The capacity to which the tables grow, in bytes of keys and values. A batch that is larger than a table is written directly to
+    /// RocksDB. So is a batch with a range deletion, and every batch while snapshots hold all tables.
     /// </param>
     public WriteBufferStore(RocksStore store, int tableBytes)
     {
@@ -106,6 +106,9 @@ public sealed class WriteBufferStore : IStore
         }
     }
 
+    /// <summary>The capacity of the current table.</summary>
+    internal int TableBytes => _table.Value.CapacityBytes;
+
     private long WaitingBytes => _table.Value.Bytes + (_frozenTable?.Bytes ?? 0);
 
     public IStoreBatch CreateBatch() => _store.CreateBatch();
@@ -121,11 +124,6 @@ public sealed class WriteBufferStore : IStore
 
         using var writing = _writing.EnterScope();
         ObjectDisposedException.ThrowIf(_isDisposed, this);
-        if (_tables.IsWithoutSpace(_table))
-        {
-            TryAnotherTable();
-        }
-
         if (_hasFailed)
         {
             // The drain thread cannot report its failure. Retry here, so that the caller gets the error if it persists.
@@ -134,8 +132,12 @@ public sealed class WriteBufferStore : IStore
 
         if (!_table.Value.Takes(changes))
         {
-            Freeze();
-            _hasWork.Set();
+            if (!changes.HasRanges)
+            {
+                _tables.Grow();
+            }
+
+            StartTable();
         }
 
         if (_table.Value.Takes(changes))
@@ -171,6 +173,23 @@ public sealed class WriteBufferStore : IStore
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             Freeze();
+        }
+
+        Drain();
+    }
+
+    /// <summary>Returns to a small table. The owner should then replace its snapshot, which pins the large one.</summary>
+    /// <exception cref="StoreFullException">The disk is full.</exception>
+    public void Shrink()
+    {
+        lock (_writing)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            _tables.Shrink();
+            if (!_tables.HasCurrentSize(_table.Value))
+            {
+                StartTable();
+            }
         }
 
         Drain();
@@ -254,9 +273,17 @@ public sealed class WriteBufferStore : IStore
         }
     }
 
-    // The current table is empty, so it can be replaced without changing the layers below it.
-    private void TryAnotherTable()
+    /// <summary>Continues with an empty table of the current size, if one is available.</summary>
+    private void StartTable()
     {
+        Freeze();
+        _hasWork.Set();
+        if (_tables.HasCurrentSize(_table.Value))
+        {
+            return;
+        }
+
+        // The table is empty, so it can be replaced without changing the layers below it.
         var (before, next) = (_table, _tables.Take());
         lock (_gate)
         {

@@ -1,0 +1,84 @@
+namespace Granary.Storage.Stores.Rocks;
+
+/// <summary>Owns a store's value cache, block cache and memtable budget, and fits them to its data.</summary>
+/// <remarks>
+/// All fill up with obsolete entries under writes, so a large fixed capacity would make even a small store use all of it.
+/// </remarks>
+internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
+{
+    // Per byte of current keys and values. A small entry of the value cache has about a third of overhead, and a scan also reads the
+    // blocks of overwritten versions.
+    private const double ValuesPerLiveByte = 1.5;
+    private const double BlocksPerLiveByte = 2;
+
+    // A resize copies the value cache, so it happens only for a change by this factor.
+    private const double MinChange = 1.25;
+
+    // With less, a flush would follow almost every drain of the write buffer.
+    private const long MinMemtableBytes = 16 << 20;
+
+    private const long MinGarbageBytes = 1 << 20;
+
+    private long _blockBytes = options.BlockCacheBytes;
+
+    /// <summary>RocksDB's handle of the budget of all memtables, at which it flushes them.</summary>
+    public nint Memtables { get; } = Native.rocksdb_write_buffer_manager_create((nuint)options.MemtableBytes, allowsStall: 0);
+
+    /// <summary>RocksDB's handle of the block cache.</summary>
+    public nint Blocks { get; } = Native.rocksdb_cache_create_lru((nuint)options.BlockCacheBytes);
+
+    public ValueCache? Values { get; } = options.ValueCacheBytes > 0 ? new ValueCache(options.ValueCacheBytes) : null;
+
+    /// <summary>Each few flushes make RocksDB rewrite the current data, so a budget of that size keeps the cost per write level.</summary>
+    public void FitMemtables(double liveBytes) => Native.rocksdb_write_buffer_manager_set_buffer_size(
+        Memtables, (nuint)Math.Min(Math.Max(liveBytes, MinMemtableBytes), options.MemtableBytes));
+
+    /// <summary>Returns true if the value cache has grown, and can now hold all the data.</summary>
+    public bool FitCaches(double liveBytes, long maxExtraBytes)
+    {
+        // Only reads fill the block cache, so its capacity costs nothing until it is needed.
+        _blockBytes = Capacity(options.BlockCacheBytes, BlocksPerLiveByte);
+        Native.rocksdb_cache_set_capacity(Blocks, (nuint)_blockBytes);
+        if (Values is not { CapacityBytes: var current })
+        {
+            return false;
+        }
+
+        // Writes fill the value cache too, so it grows only once evicted values are read again.
+        var wanted = Capacity(options.ValueCacheBytes, ValuesPerLiveByte);
+        var hasManyMisses = Values.ReloadedBytes > current / 4;
+        if ((hasManyMisses && wanted > current * MinChange) || wanted < current / 2)
+        {
+            Values.Resize(wanted);
+            return wanted > current && wanted >= (long)(liveBytes * ValuesPerLiveByte);
+        }
+
+        // Scans use only free space, so they cannot replace the garbage themselves.
+        if (hasManyMisses && Values.GarbageBytes > current / 3)
+        {
+            Values.Resize(current);
+        }
+
+        return false;
+
+        long Capacity(long min, double perLiveByte) => (long)Math.Clamp(liveBytes * perLiveByte, min, min + (maxExtraBytes / 2));
+    }
+
+    /// <summary>Releases what the caches hold beyond the needs of the current data. Their capacities stay.</summary>
+    public void Trim(double liveBytes)
+    {
+        Native.rocksdb_cache_set_capacity(Blocks, (nuint)Math.Min(_blockBytes, MinGarbageBytes + (liveBytes * BlocksPerLiveByte)));
+        Native.rocksdb_cache_set_capacity(Blocks, (nuint)_blockBytes);
+        if (Values is not null && Values.GarbageBytes > Math.Max(MinGarbageBytes, Values.LiveBytes / 2))
+        {
+            Values.Resize(Values.CapacityBytes);
+        }
+    }
+
+    public void Dispose()
+    {
+        Native.rocksdb_write_buffer_manager_destroy(Memtables);
+        Native.rocksdb_cache_destroy(Blocks);
+        Values?.Dispose();
+    }
+}
