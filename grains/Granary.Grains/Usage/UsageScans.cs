@@ -19,7 +19,8 @@ internal sealed partial class UsageScans(Replica replica, TimeProvider time, ILo
         {
             var replaced = replica.Content.Replaced;
             await Scan(ScanThreads.Bulk, replica.Sizes.Scan, "size estimates", stoppingToken);
-            await replaced.WaitAsync(stoppingToken);
+            var outdated = replica.Sizes.IsSampled ? Task.WhenAny(replaced, replica.Sizes.ExactScanRequested) : replaced;
+            await outdated.WaitAsync(stoppingToken);
         }
     }
 

@@ -117,8 +117,7 @@ internal sealed partial class Quota(
 
     private long Measure()
     {
-        // A size that is not settled must not raise the alarm.
-        var free = cluster.Bytes is > 0 and var quota ? quota - (replica.SettledSizeBytes ?? 0) : long.MaxValue;
+        var free = cluster.Bytes is > 0 and var quota ? quota - replica.ChargedBytes(quota) : long.MaxValue;
         Interlocked.Exchange(ref _freeBytes, free);
         return free;
     }

@@ -21,6 +21,8 @@ namespace Granary.Storage.Replicas;
 /// </remarks>
 public sealed class Replica : IDisposable
 {
+    private const double MaxEstimatedShareOfQuota = 0.8;
+
     private readonly IStore _store;
     private readonly KeyCounts _counts;
     private readonly PublishedViews _views;
@@ -47,7 +49,7 @@ public sealed class Replica : IDisposable
         _store = store;
         _staged = new StagedState(store);
         _counts = new KeyCounts(_staged.State.Revision);
-        Sizes = new StoreSizes(ViewAndThen);
+        Sizes = new StoreSizes(this, ViewAndThen);
         Quotas = new QuotaCounters(_staged.State.Limits, ViewAndThen);
         _views = new PublishedViews(store, _staged.State, _counts, Quotas, Metrics);
         _versions = new VersionWriter(_staged.Batch, _views);
@@ -134,6 +136,22 @@ public sealed class Replica : IDisposable
     public StoreContent Content => _content;
 
     internal StorageMetrics Metrics { get; }
+
+    /// <summary>
+    /// The bytes that count toward the store's quota. A size that is not settled or only estimated counts as 0, so that it rejects no
+    /// write. An estimate near the quota requests an exact scan.
+    /// </summary>
+    public long ChargedBytes(long quotaBytes)
+    {
+        var isSampled = Sizes.IsSampled;
+        var bytes = SettledSizeBytes ?? 0;
+        if (isSampled && bytes > quotaBytes * MaxEstimatedShareOfQuota)
+        {
+            Sizes.RequestExactScan();
+        }
+
+        return isSampled ? 0 : bytes;
+    }
 
     /// <summary>Holds the current state until it is disposed.</summary>
     public ReplicaView View() => _views.Acquire();

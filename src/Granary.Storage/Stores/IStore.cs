@@ -79,6 +79,9 @@ public interface IStoreSnapshot : IDisposable
     /// <summary>A cursor for bulk reads. It does not fill the cache, so it does not evict frequently read keys.</summary>
     IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null);
 
+    /// <summary>Like <see cref="ScanOnce"/>, but a value that is in a blob file is not read, and appears as empty.</summary>
+    IStoreCursor ScanWithoutBlobs(Family family) => ScanOnce(family);
+
     /// <summary>The approximate chunks of a family, in any order, for callers that scan several parts concurrently.</summary>
     IReadOnlyList<StoreChunk> Chunks(Family family);
 }

@@ -6,6 +6,9 @@ public sealed record StoreStatistics
     /// <summary>The total size, on disk and in memory; never 0.</summary>
     public required long SizeBytes { get; init; }
 
+    /// <summary>The size of the values in blob files, without the known garbage.</summary>
+    public long BlobBytes { get; init; }
+
     /// <summary>The size of the writes in memory that have not been flushed.</summary>
     public long MemtableBytes { get; init; }
 

@@ -19,6 +19,8 @@ public sealed class StoreSizes
     private const int LiveCapacity = 1 << 15;
     private const int HistoryCapacity = 1 << 14;
 
+    private readonly Replica _replica;
+    private readonly TaskCompletionSource _exactScanRequested = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Func<Action, ReplicaView> _viewAndThen;
     private readonly Lock _gate = new();
     private SizeSample _live = new(LiveCapacity);
@@ -30,9 +32,30 @@ public sealed class StoreSizes
     // Not null during the scan.
     private HashSet<ulong>? _changedKeys;
     private volatile bool _isComplete;
+    private BlobSampling _blobs;
 
+    /// <param name="replica">The replica that owns this instance.</param>
     /// <param name="viewAndThen">Returns the published view, and runs an action before the next one is published.</param>
-    internal StoreSizes(Func<Action, ReplicaView> viewAndThen) => _viewAndThen = viewAndThen;
+    internal StoreSizes(Replica replica, Func<Action, ReplicaView> viewAndThen)
+    {
+        _replica = replica;
+        _viewAndThen = viewAndThen;
+    }
+
+    /// <summary>Whether the last scan skips most large values, so that <see cref="RetainedBytes"/> is an estimate.</summary>
+    public bool IsSampled
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return !_blobs.IsExact;
+            }
+        }
+    }
+
+    /// <summary>Completes once an estimate is no longer good enough. Every later scan reads all values.</summary>
+    public Task ExactScanRequested => _exactScanRequested.Task;
 
     /// <summary>Whether <see cref="Scan"/> has finished. Until then, estimates are too low.</summary>
     public bool IsComplete => _isComplete;
@@ -68,7 +91,7 @@ public sealed class StoreSizes
     {
         lock (_gate)
         {
-            return new SizeSamples(_live.Read(prefix.Span), _isComplete && _live.IsExact);
+            return new SizeSamples(_live.Read(prefix.Span), _isComplete && _blobs.IsExact && _live.IsExact);
         }
     }
 
@@ -77,12 +100,19 @@ public sealed class StoreSizes
     {
         lock (_gate)
         {
-            return new SizeSamples(_history.Read(prefix.Span), _isComplete && _history.IsExact);
+            return new SizeSamples(_history.Read(prefix.Span), _isComplete && _blobs.IsExact && _history.IsExact);
         }
     }
 
+    /// <summary>Completes <see cref="ExactScanRequested"/>.</summary>
+    internal void RequestExactScan() => _exactScanRequested.TrySetResult();
+
     /// <summary>Builds the samples from the whole store. Slow, but it blocks neither readers nor writers.</summary>
-    public void Scan(CancellationToken cancellationToken)
+    public void Scan(CancellationToken cancellationToken) =>
+        ScanWithWeight(ExactScanRequested.IsCompleted ? 1 : BlobSampling.WeightFor(_replica.Store.Statistics.BlobBytes), cancellationToken);
+
+    /// <summary>Like <see cref="Scan"/>, with a given <see cref="BlobSampling.Weight"/>.</summary>
+    internal void ScanWithWeight(int blobWeight, CancellationToken cancellationToken)
     {
         var retained = new RetainedData();
         using var view = _viewAndThen(() =>
@@ -91,6 +121,7 @@ public sealed class StoreSizes
             {
                 (_live, _history, _changedKeys, _isComplete) = (new SizeSample(LiveCapacity), new SizeSample(HistoryCapacity), [], false);
                 _retained = retained;
+                _blobs = new BlobSampling(blobWeight, _replica.State.Revision);
             }
         });
         try
@@ -135,8 +166,9 @@ public sealed class StoreSizes
             _history.DropUpTo(compactedRevision);
             foreach (var change in changes)
             {
-                retained?.Add(change);
-                Add(change);
+                var counted = _blobs.Counted(change);
+                retained?.Add(counted);
+                Add(counted);
             }
 
             // During the scan, a key that is not remembered as changed must stay below the threshold.
@@ -173,12 +205,14 @@ public sealed class StoreSizes
 
     private void ScanLive(IStoreSnapshot snapshot, RetainedData retained, CancellationToken cancellationToken)
     {
-        using var cursor = snapshot.ScanOnce(Family.Latest);
+        using var cursor = _blobs.Scan(snapshot, Family.Latest);
         while (cursor.MoveOn(cancellationToken))
         {
             cancellationToken.ThrowIfCancellationRequested();
             var hash = KeyComparer.LongHashOf(cursor.Key);
-            var bytes = cursor.Key.Length + KeyValueCodec.ValueLength(LatestEntry.KeyValueOf(cursor.Value));
+            var stored = cursor.Value.IsEmpty ? _blobs.Read(snapshot, Family.Latest, cursor.Key) : cursor.Value;
+            var valueBytes = stored.IsEmpty ? BlobSampling.MinValueBytes : KeyValueCodec.ValueLength(LatestEntry.KeyValueOf(stored));
+            var bytes = _blobs.Counted(cursor.Key, cursor.Key.Length + valueBytes);
             lock (_gate)
             {
                 retained.AddCurrent(bytes);
@@ -201,18 +235,20 @@ public sealed class StoreSizes
                 var key = StoredEvent.Read(events.Value, out _, out _, out var previous);
                 if (!previous.IsEmpty)
                 {
-                    AddSuperseded(key, previous, StoredEvent.RevisionOf(events.Key), retained);
+                    AddSuperseded(key, previous, StoredEvent.RevisionOf(events.Key), retained, isBlob: false);
                 }
             }
         }
 
-        using var history = snapshot.ScanOnce(Family.History);
+        using var history = _blobs.Scan(snapshot, Family.History);
         while (history.MoveOn(cancellationToken))
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (HistoryEntry.Read(history.Value) is { KeyValue.IsEmpty: false } entry)
+            var isBlob = history.Value.IsEmpty;
+            var stored = isBlob ? _blobs.Read(snapshot, Family.History, history.Key) : history.Value;
+            if (!stored.IsEmpty && HistoryEntry.Read(stored) is { KeyValue.IsEmpty: false } entry)
             {
-                AddSuperseded(HistoryKey.Key(history.Key), entry.KeyValue, entry.End, retained);
+                AddSuperseded(HistoryKey.Key(history.Key), entry.KeyValue, entry.End, retained, isBlob);
             }
         }
     }
@@ -232,10 +268,11 @@ public sealed class StoreSizes
         }
     }
 
-    private void AddSuperseded(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, long supersededAt, RetainedData retained)
+    private void AddSuperseded(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, long supersededAt, RetainedData retained, bool isBlob)
     {
         var hash = KeyComparer.LongHashOf(key, KeyValueCodec.ReadModRevision(stored));
         var bytes = key.Length + KeyValueCodec.ValueLength(stored);
+        bytes = isBlob ? _blobs.Weighted(bytes) : bytes;
         lock (_gate)
         {
             retained.AddSuperseded(bytes, supersededAt);

@@ -76,14 +76,14 @@ public sealed unsafe partial class RocksStore : IStore
     internal int EntriesPerPause { get; }
 
     // Without the known garbage in blob files, which is collected in the background.
-    public long SizeBytes => Using(() => Math.Max(IStore.MinSizeBytes,
-        Sum("rocksdb.live-sst-files-size"u8) + BlobFiles.Families.Sum(family => BlobsOf(family).LiveBytes) + UnflushedBytes));
+    public long SizeBytes => Using(() => Math.Max(IStore.MinSizeBytes, Sum("rocksdb.live-sst-files-size"u8) + BlobBytes + UnflushedBytes));
 
     public long UnflushedBytes => Using(() => Sum("rocksdb.cur-size-all-mem-tables"u8));
 
     public StoreStatistics Statistics => Using(() => new StoreStatistics
     {
         SizeBytes = SizeBytes,
+        BlobBytes = BlobBytes,
         MemtableBytes = UnflushedBytes,
         BlockCacheBytes = Property("rocksdb.block-cache-usage"u8, Family.Latest),
         PendingCompactionBytes = Sum("rocksdb.estimate-pending-compaction-bytes"u8),
@@ -93,6 +93,8 @@ public sealed unsafe partial class RocksStore : IStore
         BlobCollectionsCount = Interlocked.Read(ref _blobCollections),
         KeysCount = Property("rocksdb.estimate-num-keys"u8, Family.Latest),
     });
+
+    private long BlobBytes => BlobFiles.Families.Sum(family => BlobsOf(family).LiveBytes);
 
     /// <summary>Reads every block of every file and checks its checksum.</summary>
     /// <exception cref="StoreDamagedException">A checksum does not match. The message names a damaged table file.</exception>

@@ -91,6 +91,9 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
     public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>
         new RocksCursor(store, this, family, start.ToArray(), end, CursorKind.Once);
 
+    public IStoreCursor ScanWithoutBlobs(Family family) =>
+        new RocksCursor(store, this, family, [], null, CursorKind.Once | CursorKind.WithoutBlobs);
+
     public IReadOnlyList<StoreChunk> Chunks(Family family) => store.LiveFiles(family);
 
     public void Dispose()

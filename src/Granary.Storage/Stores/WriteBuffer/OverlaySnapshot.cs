@@ -31,6 +31,8 @@ internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<Chang
     public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>
         Over(below.Value.ScanOnce(family, start, end), family, start, end);
 
+    public IStoreCursor ScanWithoutBlobs(Family family) => Over(below.Value.ScanWithoutBlobs(family), family, [], null);
+
     public IReadOnlyList<StoreChunk> Chunks(Family family) => below.Value.Chunks(family);
 
     /// <summary>Adds the difference from the underlying snapshot to a batch: the last change of each key, in key order.</summary>
