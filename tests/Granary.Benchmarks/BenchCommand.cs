@@ -34,6 +34,7 @@ internal static class BenchCommand
         CompareCommand.CreateReplicas(),
         CompareCommand.CreateSoak(),
         CompareCommand.CreateLarge(),
+        CompareCommand.CreateFootprint(),
         CompareCommand.CreateTenants(),
         CompareCommand.CreateBackup(),
         CompareCommand.CreateLateness(),

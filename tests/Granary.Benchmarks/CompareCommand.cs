@@ -61,9 +61,37 @@ internal static class CompareCommand
     public static Command CreateScale()
     {
         var rounds = RoundsOption();
-        const string Description = "Measure how idle watchers and two million keys affect Granary's puts.";
-        return MeasuringCommand.Create("scale", Description, [rounds], (parsed, quick, report, cancellationToken) =>
-            new ScaleComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
+        var only = PartOption("watchers", "keys");
+        const string Description = "Measure how idle watchers affect puts, and compare puts among two million keys with etcd's.";
+        return MeasuringCommand.Create("scale", Description, [rounds, only], (parsed, quick, report, cancellationToken) =>
+        {
+            var comparison = new ScaleComparison(Options(quick, parsed.GetValue(rounds)), report);
+            return parsed.GetValue(only) switch
+            {
+                "watchers" => comparison.IdleWatchers(cancellationToken),
+                "keys" => comparison.ManyKeys(cancellationToken),
+                _ => comparison.Run(cancellationToken),
+            };
+        });
+    }
+
+    public static Command CreateFootprint()
+    {
+        var only = PartOption("single", "cluster");
+        const string Description = "Compare the memory of small stores, and the CPU time of idle members, with etcd's.";
+        return MeasuringCommand.Create("footprint", Description, [only], async (parsed, quick, report, cancellationToken) =>
+        {
+            var comparison = new FootprintComparison(timeScale: quick ? 0.25 : 1, report);
+            if (parsed.GetValue(only) is null or "single")
+            {
+                await comparison.RunSingle(cancellationToken);
+            }
+
+            if (parsed.GetValue(only) is null or "cluster")
+            {
+                await comparison.RunCluster(cancellationToken);
+            }
+        });
     }
 
     public static Command CreateWatch()
@@ -108,8 +136,7 @@ internal static class CompareCommand
     public static Command CreateSecurity()
     {
         var rounds = RoundsOption();
-        var only = new Option<string?>("--only") { Description = "Run only this part: tls, users, oidc or audit." };
-        only.AcceptOnlyFromAmong("tls", "users", "oidc", "audit");
+        var only = PartOption("tls", "users", "oidc", "audit");
         return MeasuringCommand.Create("security", "Compare the cost of TLS with etcd's, and measure the cost of authentication and the audit log.", [rounds, only], (parsed, quick, report, cancellationToken) =>
             new SecurityComparison(Options(quick, parsed.GetValue(rounds)), report).Run(parsed.GetValue(only), cancellationToken));
     }
@@ -173,17 +200,31 @@ internal static class CompareCommand
 
     public static Command CreateLarge()
     {
-        var keys = new Option<int?>("--keys") { Description = "The number of values of 4 KB. [default: 5000000, or 250000 with --quick]" };
+        var keys = new Option<int?>("--keys")
+        {
+            Description = "The number of values of 4 KB. [default: 500000 for pages and 5000000 for operations, or 250000 with --quick]",
+        };
+        var only = PartOption("pages", "operations");
         var members = new Option<int>("--members") { Description = "The number of members.", DefaultValueFactory = _ => 1 };
         members.AcceptOnlyFromAmong("1", "3");
         var limit = new Option<int>("--limit") { Description = "Run each member in a control group of this many MiB. It needs root." };
         return MeasuringCommand.Create(
             "large",
-            "Measure requests, compaction, snapshots, joins and restarts in a large store.",
-            [keys, members, limit],
-            (parsed, quick, report, token) => new LargeStore(
-                parsed.GetValue(keys) ?? (quick ? 250_000 : 5_000_000), parsed.GetValue(members), parsed.GetValue(limit), report)
-                .Run(token));
+            "Compare pages of a large store with etcd's, and measure its requests, compaction, snapshots, joins and restarts.",
+            [keys, only, members, limit],
+            async (parsed, quick, report, token) =>
+            {
+                var count = parsed.GetValue(keys) ?? (quick ? 250_000 : (int?)null);
+                if (parsed.GetValue(only) is null or "pages")
+                {
+                    await new LargePages(count ?? 500_000, Options(quick, null), report).Run(token);
+                }
+
+                if (parsed.GetValue(only) is null or "operations")
+                {
+                    await new LargeStore(count ?? 5_000_000, parsed.GetValue(members), parsed.GetValue(limit), report).Run(token);
+                }
+            });
     }
 
     public static Command CreateTenants() =>
@@ -247,6 +288,9 @@ internal static class CompareCommand
             }
         });
     }
+
+    private static Option<string?> PartOption(params string[] parts) =>
+        new Option<string?>("--only") { Description = "Run only this part." }.AcceptOnlyFromAmong(parts);
 
     private static Option<int?> RoundsOption() =>
         new("--rounds") { Description = "The number of rounds; results are their medians. [default: 5, or 1 with --quick]" };

@@ -56,7 +56,9 @@ internal sealed class LargeStore(int keyCount, int members, int limitMebibytes, 
         await Step("fill", () => Fill.Run(load.Endpoints[0], _keys, cancellationToken));
         await Step("80 % gets and 20 % puts", () => LoadRun.Run(load, cancellationToken));
         await Step("puts", () => LoadRun.Run(load with { Workload = Workload.Put, Turn = 1 }, cancellationToken));
-        await Step("pages", () => LoadRun.Run(load with { Workload = Workload.Page, Turn = 2 }, cancellationToken));
+        var pages = load with { Workload = Workload.Page, Connections = 1, Turn = 2 };
+        await Step("pages, 1 client", () => LoadRun.Run(pages with { Clients = 1 }, cancellationToken));
+        await Step("pages, 10 clients", () => LoadRun.Run(pages with { Clients = 10 }, cancellationToken));
         await Step("compaction", () => ServerDisk.Compact(leader, cancellationToken));
         if (members > 1)
         {

@@ -11,7 +11,18 @@ internal static class Fill
     private const int TxnsInFlight = 16;
     private const int Connections = 4;
 
-    public static async Task Run(Uri endpoint, KeySpace keys, CancellationToken cancellationToken)
+    public static Task Run(Uri endpoint, KeySpace keys, CancellationToken cancellationToken) =>
+        Put(endpoint, keys, [.. Enumerable.Range(0, keys.Count)], cancellationToken);
+
+    /// <summary>Puts some keys again, in random order. They are the same for every server.</summary>
+    public static Task Overwrite(Uri endpoint, KeySpace keys, int count, CancellationToken cancellationToken)
+    {
+        int[] indexes = [.. Enumerable.Range(0, keys.Count)];
+        new Random(keys.Seed).Shuffle(indexes);
+        return Put(endpoint, keys, indexes[..count], cancellationToken);
+    }
+
+    private static async Task Put(Uri endpoint, KeySpace keys, int[] indexes, CancellationToken cancellationToken)
     {
         var connections = Connection.Open(endpoint, Connections);
         try
@@ -21,9 +32,9 @@ internal static class Fill
                 async () =>
                 {
                     var kv = connections[i % Connections].Kv;
-                    for (var first = Take(); first < keys.Count; first = Take())
+                    for (var first = Take(); first < indexes.Length; first = Take())
                     {
-                        using var call = kv.TxnAsync(Puts(keys, first), cancellationToken: cancellationToken);
+                        using var call = kv.TxnAsync(Puts(keys, indexes.AsSpan(first)), cancellationToken: cancellationToken);
                         await call.ResponseAsync;
                     }
                 },
@@ -42,10 +53,10 @@ internal static class Fill
 
     private static int PutsPerTxn(KeySpace keys) => Math.Clamp(MaxTxnBytes / (keys.Value(0).Length + 1), 1, MaxPutsPerTxn);
 
-    private static TxnRequest Puts(KeySpace keys, int first)
+    private static TxnRequest Puts(KeySpace keys, ReadOnlySpan<int> remaining)
     {
         var txn = new TxnRequest();
-        for (var i = first; i < Math.Min(first + PutsPerTxn(keys), keys.Count); i++)
+        foreach (var i in remaining[..Math.Min(PutsPerTxn(keys), remaining.Length)])
         {
             txn.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = keys.Key(i), Value = keys.Value(i) } });
         }

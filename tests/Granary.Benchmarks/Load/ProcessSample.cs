@@ -25,8 +25,16 @@ internal readonly record struct ProcessSample(TimeSpan Cpu, double RssMegabytes)
     }
 
     /// <summary>The highest resident memory since the process started.</summary>
-    public static double PeakRssMegabytes(int processId) =>
-        Number(File.ReadLines($"/proc/{processId}/status").First(static line => line.StartsWith("VmHWM:", StringComparison.Ordinal))["VmHWM:".Length..^"kB".Length]) / 1024;
+    public static double PeakRssMegabytes(int processId) => Field(processId, "status", "VmHWM:") / 1024;
+
+    /// <summary>The resident memory that the kernel cannot reclaim without swap.</summary>
+    public static double AnonymousMegabytes(int processId) => Field(processId, "status", "RssAnon:") / 1024;
+
+    /// <summary>The resident pages of mapped files, including the program.</summary>
+    public static double FileBackedMegabytes(int processId) => Field(processId, "status", "RssFile:") / 1024;
+
+    /// <summary>What the process has read that was not in the page cache.</summary>
+    public static double DiskReadMegabytes(int processId) => Field(processId, "io", "read_bytes:") / (1 << 20);
 
     /// <summary>The resident bytes once they have stabilized: the median of several readings.</summary>
     public static async Task<double> SettledRssBytes(int processId, CancellationToken cancellationToken)
@@ -39,6 +47,12 @@ internal readonly record struct ProcessSample(TimeSpan Cpu, double RssMegabytes)
         }
 
         return Median.Of(readings, static bytes => bytes);
+    }
+
+    private static double Field(int processId, string file, string name)
+    {
+        var line = File.ReadLines($"/proc/{processId}/{file}").First(line => line.StartsWith(name, StringComparison.Ordinal));
+        return Number(line[name.Length..].Trim().Split(' ')[0]);
     }
 
     private static double Number(string field) => double.Parse(field, CultureInfo.InvariantCulture);
