@@ -18,11 +18,13 @@ public sealed class SnapshotLoad
 
     private readonly SnapshotFile _source;
     private readonly StoreFiller _filler;
+    private readonly Task _verifying;
 
-    private SnapshotLoad(SnapshotFile source, StoreFiller filler)
+    private SnapshotLoad(SnapshotFile source, StoreFiller filler, Task verifying)
     {
         _source = source;
         _filler = filler;
+        _verifying = verifying;
     }
 
     /// <param name="source">What to load.</param>
@@ -33,10 +35,17 @@ public sealed class SnapshotLoad
     /// <param name="cancellationToken">A token that cancels the operation; the store stays unfinished.</param>
     /// <exception cref="BoltDamagedException">The file is malformed.</exception>
     /// <exception cref="SnapshotRefusedException">The revision would be too large.</exception>
-    public static RestoredCounts Run(SnapshotFile source, IStore store, ulong bump, bool authOff, Action<long>? progress, CancellationToken cancellationToken)
+    public static RestoredCounts Run(
+        SnapshotFile source, IStore store, ulong bump, bool authOff, Action<long>? progress, CancellationToken cancellationToken) =>
+        RunWhileVerifying(source, store, bump, authOff, progress, Task.CompletedTask, cancellationToken);
+
+    /// <summary>Loads a snapshot whose hash is still being verified. If that task fails, the load stops and stays unfinished.</summary>
+    public static RestoredCounts RunWhileVerifying(
+        SnapshotFile source, IStore store, ulong bump, bool authOff, Action<long>? progress, Task verifying,
+        CancellationToken cancellationToken)
     {
         using var filler = new StoreFiller(store);
-        return new SnapshotLoad(source, filler).Run(bump, authOff, progress, cancellationToken);
+        return new SnapshotLoad(source, filler, verifying).Run(bump, authOff, progress, cancellationToken);
     }
 
     /// <summary>Increases the revision and compacts to it. The server removes the unreadable history, as after any compaction.</summary>
@@ -63,6 +72,8 @@ public sealed class SnapshotLoad
         }
 
         var state = Bumped(ReplicaState.Initial with { Revision = revision, CompactedRevision = _source.CompactedRevision, Alarms = alarms, Limits = ReadLimits() }, bump);
+        _filler.Flush();
+        _verifying.GetAwaiter().GetResult();
         _filler.Complete(isAuthEnabled, _source.AuthRevision, state with { IsRestored = true });
         return new RestoredCounts(state.Revision, state.CompactedRevision, _filler.Records, _filler.Leases, users, roles, isAuthEnabled, alarms.Count, _filler.Gaps);
     }
@@ -166,6 +177,11 @@ public sealed class SnapshotLoad
             {
                 progress?.Invoke(_filler.WaitingBytes);
                 cancellationToken.ThrowIfCancellationRequested();
+                if (_verifying.IsFaulted)
+                {
+                    _verifying.GetAwaiter().GetResult();
+                }
+
                 _filler.Write();
             }
         }

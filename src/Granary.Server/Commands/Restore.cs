@@ -4,6 +4,7 @@ using Granary.Replication.Raft.Cluster;
 using Granary.Settings;
 using Granary.Snapshots;
 using Granary.Storage.Copies;
+using Granary.Storage.Scans;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Server.Commands;
@@ -24,16 +25,24 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
     /// <exception cref="SnapshotRefusedException">The file may not be restored as it is.</exception>
     public RestoredCounts Into(DataDirectory directory, IWorkProgress progress, CancellationToken cancellationToken)
     {
-        if (!SkipHashCheck)
+        // The hash takes about as long as the load, so they run concurrently. The store stays unfinished until both have succeeded.
+        var verifying = SkipHashCheck
+            ? Task.CompletedTask
+            : ScanThreads.Bulk.Run(() => SnapshotFile.VerifyHash(File, progress: null, cancellationToken), cancellationToken);
+        try
         {
-            SnapshotFile.VerifyHash(File, progress.Begin("verifying", new FileInfo(File).Length), cancellationToken);
+            using var snapshot = SnapshotFile.Open(File);
+            using var store = new RocksStore(StoreOptions(directory));
+            var loading = progress.Begin("loading", snapshot.SizeBytes);
+            var restored = SnapshotLoad.RunWhileVerifying(snapshot, store, BumpRevision, AuthDisabled, loading, verifying, cancellationToken);
+            Found(Founder, directory, store);
+            return restored;
         }
-
-        using var snapshot = SnapshotFile.Open(File);
-        using var store = new RocksStore(StoreOptions(directory));
-        var restored = SnapshotLoad.Run(snapshot, store, BumpRevision, AuthDisabled, progress.Begin("loading", snapshot.SizeBytes), cancellationToken);
-        Found(Founder, directory, store);
-        return restored;
+        finally
+        {
+            // A wrong hash explains any other failure, and replaces it.
+            verifying.GetAwaiter().GetResult();
+        }
     }
 
     /// <summary>Gives a restored store the Raft state of a founding member, unless it is for a single server.</summary>

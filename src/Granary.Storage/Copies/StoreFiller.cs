@@ -138,6 +138,9 @@ internal sealed class StoreFiller : IDisposable
         WaitingBytes = 0;
     }
 
+    /// <summary>Makes the written records durable, which is most of the work of <see cref="Complete"/>.</summary>
+    public void Flush() => _store.Flush();
+
     /// <summary>Writes the remaining records and makes everything durable, so that a replica can open the store.</summary>
     /// <param name="isAuthEnabled">Whether authentication is on.</param>
     /// <param name="authRevision">The revision of users and roles.</param>
