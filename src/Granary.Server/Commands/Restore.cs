@@ -16,7 +16,7 @@ namespace Granary.Server.Commands;
 /// <param name="BumpRevision">The amount to add to the snapshot's revision. Earlier revisions are then compacted.</param>
 internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisabled, ulong BumpRevision = 0)
 {
-    // A large memtable, because a restore writes in bulk and has no concurrent readers.
+    // Large write buffers, because a restore writes in bulk and has no concurrent readers.
     private const long MemtableBytes = 128 << 20;
 
     /// <summary>The settings of the Raft member that the directory is for; null for a single server.</summary>

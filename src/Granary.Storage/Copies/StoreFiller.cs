@@ -4,6 +4,8 @@ using Granary.Storage.Replicas.Applying;
 using Granary.Storage.Replicas.Records;
 using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
+using Granary.Storage.Stores.Rocks;
+using Granary.Storage.Stores.WriteBuffer;
 
 namespace Granary.Storage.Copies;
 
@@ -20,6 +22,11 @@ internal sealed class StoreFiller : IDisposable
     // within a revision. No txn has this many changes.
     private const int KeyValuesAlone = 1 << 30;
 
+    // The write buffer takes the place of the memtables: one table is filled, one is drained, and a lookup may pin a third.
+    private const int Tables = 3;
+    private const long MaxTableBytes = 64 << 20;
+
+    private readonly WriteBufferStore? _buffer;
     private readonly IStore _store;
     private readonly IStoreBatch _batch;
     private readonly EventWriter _events;
@@ -41,14 +48,19 @@ internal sealed class StoreFiller : IDisposable
     /// <param name="leasesComeLast">Whether leases are added after the keys that refer to them, instead of before.</param>
     public StoreFiller(IStore store, bool leasesComeLast = false)
     {
-        _store = store;
         _leasesComeLast = leasesComeLast;
         _batch = store.CreateBatch();
         _events = new EventWriter(_batch);
         _pendingByKey = _pending.GetAlternateLookup<ReadOnlySpan<byte>>();
         ReplicaState.StoreUnfinished(_batch);
-        _store.Write(_batch);
-        _store.Flush();
+        store.Write(_batch);
+        store.Flush();
+        if (store is RocksStore rocks)
+        {
+            _buffer = new WriteBufferStore(rocks, (int)Math.Min(rocks.Options.MemtableBytes / Tables, MaxTableBytes)) { IsBulkLoad = true };
+        }
+
+        _store = _buffer ?? store;
     }
 
     public long Leases => _leases.Count;
@@ -166,6 +178,7 @@ internal sealed class StoreFiller : IDisposable
             state = state.WithFormat(StoreFormat.LeaseCheckpoints);
         }
 
+        // This batch changes only one family, so it is atomic.
         state.Store(_batch, _value, withRanges: true, withMembers: true);
         _store.Write(_batch);
         _store.Flush();
@@ -175,6 +188,7 @@ internal sealed class StoreFiller : IDisposable
     {
         _written?.Dispose();
         _batch.Dispose();
+        _buffer?.Dispose();
     }
 
     private void PutLatest(byte[] key, in KeyValueWire keyValue, int sub, ReadOnlySpan<byte> versionChain)

@@ -7,5 +7,5 @@ namespace Granary.Storage.Stores.Rocks;
 internal interface IOrderedChanges
 {
     /// <summary>Adds the changes to a batch without consuming them, so that a failed write can be retried.</summary>
-    void AddTo(RocksWriter batch);
+    void AddTo(IChangeWriter batch);
 }

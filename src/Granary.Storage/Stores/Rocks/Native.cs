@@ -132,6 +132,47 @@ internal static unsafe partial class Native
     [LibraryImport(Library)]
     public static partial void rocksdb_writebatch_destroy(nint batch);
 
+    // Ingestion.
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_envoptions_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_envoptions_destroy(nint options);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_sstfilewriter_create(nint fileOptions, nint options);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_sstfilewriter_open(nint writer, byte* path, byte** error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_sstfilewriter_put(nint writer, byte* key, nuint keyBytes, byte* value, nuint bytes, byte** error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_sstfilewriter_delete(nint writer, byte* key, nuint keyBytes, byte** error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_sstfilewriter_finish(nint writer, byte** error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_sstfilewriter_destroy(nint writer);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_ingestexternalfileoptions_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_ingestexternalfileoptions_set_move_files(nint options, byte value);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_ingestexternalfileoptions_destroy(nint options);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_ingest_external_file_cf(
+        nint database, nint family, byte** paths, nuint count, nint options, byte** error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_ingestexternalfileoptions_set_verify_checksums_before_ingest(nint options, byte value);
+
     // Reads.
     [LibraryImport(Library)]
     public static partial void rocksdb_readoptions_set_read_tier(nint options, int tier);

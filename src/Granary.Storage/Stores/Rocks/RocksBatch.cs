@@ -37,7 +37,7 @@ internal sealed class RocksBatch : IStoreBatch, IOrderedChanges, IComparer<Rocks
     /// <summary>The changes of a family. Those of one key are in the order in which they were made.</summary>
     public ReadOnlySpan<Change> ChangesOf(Family family) => CollectionsMarshal.AsSpan(_families[(int)family].All);
 
-    public void AddTo(RocksWriter batch)
+    public void AddTo(IChangeWriter batch)
     {
         foreach (var family in Families.All)
         {

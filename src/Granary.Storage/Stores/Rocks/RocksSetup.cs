@@ -81,6 +81,9 @@ internal sealed unsafe class RocksSetup : IDisposable
     /// <summary>RocksDB's name for a family. RocksDB requires one that is named "default".</summary>
     public static string NameOf(Family family) => family == Family.Meta ? "default" : family.ToString().ToLowerInvariant();
 
+    /// <summary>The native options of a family.</summary>
+    public nint OptionsOf(Family family) => _families[(int)family];
+
     public void Dispose()
     {
         Native.rocksdb_options_destroy(_database);

@@ -16,8 +16,6 @@ public sealed unsafe partial class RocksStore : IStore
     private readonly RocksWriter _writer;
     private readonly StoreMemory _memory;
     private readonly string _directory;
-    private readonly bool _isReadOnly;
-    private readonly bool _compactsImmediately;
 
     // Held while memtables are flushed.
     private readonly Lock _flushing = new();
@@ -34,6 +32,7 @@ public sealed unsafe partial class RocksStore : IStore
     /// <exception cref="StoreDamagedException">A file of the database is damaged or missing.</exception>
     public RocksStore(RocksStoreOptions options)
     {
+        Options = options;
         _directory = options.Directory;
         EntriesPerPause = options.EntriesPerPause;
         if (!options.ReadOnly)
@@ -41,7 +40,6 @@ public sealed unsafe partial class RocksStore : IStore
             PrivateFiles.CreateDirectory(options.Directory);
         }
 
-        _compactsImmediately = options.CompactsImmediately;
         _memory = new StoreMemory(options);
         try
         {
@@ -56,7 +54,6 @@ public sealed unsafe partial class RocksStore : IStore
         }
 
         _writer = new RocksWriter(Handle, _handles, Cache);
-        _isReadOnly = options.ReadOnly;
         RestrictFiles();
     }
 
@@ -65,6 +62,8 @@ public sealed unsafe partial class RocksStore : IStore
 
     /// <summary>Signaled by writes, flushes, rewrites and misses of the value cache.</summary>
     public StoreActivity Activity { get; } = new();
+
+    internal RocksStoreOptions Options { get; }
 
     /// <summary>The native database.</summary>
     internal nint Handle { get; }
@@ -131,7 +130,7 @@ public sealed unsafe partial class RocksStore : IStore
     /// <summary>Enables background RocksDB compactions, if <see cref="RocksStoreOptions.CompactsImmediately"/> is off.</summary>
     public void BeginCompactions()
     {
-        if (!_compactsImmediately)
+        if (!Options.CompactsImmediately)
         {
             SetOption(Families.All, "disable_auto_compactions"u8, "false"u8);
         }
@@ -242,6 +241,29 @@ public sealed unsafe partial class RocksStore : IStore
         }
     }
 
+    /// <summary>Applies changes as table files, without a memtable. That is atomic only within a family.</summary>
+    /// <exception cref="StoreFullException">The disk is full.</exception>
+    internal void Ingest(IOrderedChanges changes)
+    {
+        using var writing = _writing.EnterScope();
+        using var setup = new RocksSetup(Options, _memory, usesBlobFiles: false);
+        using var files = new FileIngestion(this, setup, Path.Combine(_directory, "ingest.tmp"));
+        using var empty = new RocksBatch();
+        try
+        {
+            Cache?.Clear(_writer.Writes + 1);
+            changes.AddTo(files);
+            files.FinishFile();
+
+            // This gives the change its number. Unlike an ingestion, a write also waits while RocksDB's compactions are far behind.
+            _writer.Write(empty);
+        }
+        catch (RocksException exception) when (exception.IsFull)
+        {
+            throw new StoreFullException(_directory, exception);
+        }
+    }
+
     private long Sum(ReadOnlySpan<byte> property)
     {
         var sum = 0L;
@@ -343,7 +365,7 @@ public sealed unsafe partial class RocksStore : IStore
     // RocksDB creates files with the umask of the process. Until this runs, only the mode of the directory protects them.
     private void RestrictFiles()
     {
-        if (!_isReadOnly && Directory.Exists(_directory))
+        if (!Options.ReadOnly && Directory.Exists(_directory))
         {
             Array.ForEach(Directory.GetFiles(_directory), PrivateFiles.Restrict);
         }

@@ -4,7 +4,7 @@ namespace Granary.Storage.Stores.Rocks;
 /// <param name="database">The native database.</param>
 /// <param name="families">The native handles of its families, by their number.</param>
 /// <param name="cache">The cache of <see cref="RocksStore.CachedFamily"/>, or null.</param>
-internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCache? cache) : IDisposable
+internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCache? cache) : IChangeWriter, IDisposable
 {
     // A native batch never shrinks, so it is replaced when it has grown beyond this size.
     private const nuint BytesKept = 8 << 20;

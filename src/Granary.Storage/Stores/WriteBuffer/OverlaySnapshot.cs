@@ -36,7 +36,7 @@ internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<Chang
     public IReadOnlyList<StoreChunk> Chunks(Family family) => below.Value.Chunks(family);
 
     /// <summary>Adds the difference from the underlying snapshot to a batch: the last change of each key, in key order.</summary>
-    public void AddTo(RocksWriter batch)
+    public void AddTo(IChangeWriter batch)
     {
         var changes = table.Value;
         foreach (var family in Families.All)

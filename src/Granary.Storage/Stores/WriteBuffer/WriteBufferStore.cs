@@ -106,6 +106,12 @@ public sealed class WriteBufferStore : IStore
         }
     }
 
+    /// <summary>
+    /// Whether the buffer only borrows an unfinished store to fill it. Tables are then drained as files, so a crash can leave a part of a
+    /// batch, and ranges cannot be deleted.
+    /// </summary>
+    internal bool IsBulkLoad { get; init; }
+
     /// <summary>The capacity of the current table.</summary>
     internal int TableBytes => _table.Value.CapacityBytes;
 
@@ -230,7 +236,10 @@ public sealed class WriteBufferStore : IStore
         _hasWork.Set();
         _thread.Join();
         _below.Release();
-        _store.Dispose();
+        if (!IsBulkLoad)
+        {
+            _store.Dispose();
+        }
     }
 
     private static Shared<IStoreSnapshot> Share(IStoreSnapshot snapshot) => new(snapshot, static snapshot => snapshot.Dispose());
@@ -333,7 +342,15 @@ public sealed class WriteBufferStore : IStore
     /// <summary>Writes to RocksDB, which then contains everything except the current table.</summary>
     private void WriteThrough(IOrderedChanges changes)
     {
-        _store.WriteInOrder(changes);
+        if (IsBulkLoad)
+        {
+            _store.Ingest(changes);
+        }
+        else
+        {
+            _store.WriteInOrder(changes);
+        }
+
         var next = Share(_store.Snapshot());
         Shared<IStoreSnapshot> before;
         lock (_gate)
