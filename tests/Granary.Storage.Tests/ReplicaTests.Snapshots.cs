@@ -204,6 +204,25 @@ public abstract partial class ReplicaTests
     }
 
     [Fact]
+    public void A_load_whose_hash_turns_out_wrong_stays_unfinished()
+    {
+        using var place = new StorePlace(onDisk);
+        using var replica = new Replica(new Stores.Memory.MemoryStore());
+        new History(replica).Write(Put("a", "1"));
+        var file = Export(replica, OrderingMemory.Default);
+        using var store = place.Open();
+        using (var snapshot = SnapshotFile.Open(file))
+        {
+            var verifying = Task.FromException(new SnapshotRefusedException("damaged"));
+            Assert.Throws<SnapshotRefusedException>(
+                () => SnapshotLoad.RunWhileVerifying(snapshot, store, bump: 0, authOff: false, null, verifying, Cancellation));
+        }
+
+        File.Delete(file);
+        Assert.Null(ReplicaCopy.StateOf(store));
+    }
+
+    [Fact]
     public void A_snapshot_that_was_changed_or_cut_anywhere_is_refused_or_restored_and_no_more() =>
         Gen.Select(RandomRequests.Write.Array[10, 30], Gen.Int[0, 1 << 20].Array[60], Gen.Byte[1, 255]).Seeded().Sample(
             (writes, places, change) =>

@@ -76,6 +76,11 @@ public sealed class ValueCacheTests
             var newest = 0;
             for (; DateTime.UtcNow < deadline; count++)
             {
+                if (count % 10 == 0)
+                {
+                    store.WarmCache(TestContext.Current.CancellationToken);
+                }
+
                 using var snapshot = store.Snapshot();
                 var found = Enumerable.Range(0, 40).Select(i => Number(snapshot, i % 20)).Distinct().ToList();
                 Assert.True(found.Count == 1, $"one snapshot has the values of several writes: {string.Join(", ", found)}");
@@ -160,6 +165,13 @@ public sealed class ValueCacheTests
                         {
                             ring.Remove(key % 7, Key(key));
                             model.Remove(key);
+                        }
+                        else if (value.Length % 2 == 0 && !Has(key))
+                        {
+                            var cached = Enumerable.Range(0, 41).Where(Has).ToList();
+                            ring.Offer(key % 7, Key(key), value, since: value.Length);
+                            model[key] = value;
+                            Assert.True(cached.TrueForAll(Has), "an offer evicted an entry");
                         }
                         else
                         {

@@ -25,4 +25,21 @@ internal abstract class DelegatingStore : IStore
     public virtual void Reclaim(Family family, bool isThorough = false) => _store.Reclaim(family, isThorough);
 
     public void Dispose() => _store.Dispose();
+
+    /// <summary>A snapshot whose operations a test can intercept.</summary>
+    internal abstract class DelegatingSnapshot(IStoreSnapshot snapshot) : IStoreSnapshot
+    {
+        public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
+            where T : class? =>
+            snapshot.Read(family, key, state, reader);
+
+        public virtual IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) => snapshot.Scan(family, start, end);
+
+        public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>
+            snapshot.ScanOnce(family, start, end);
+
+        public IReadOnlyList<StoreChunk> Chunks(Family family) => snapshot.Chunks(family);
+
+        public virtual void Dispose() => snapshot.Dispose();
+    }
 }

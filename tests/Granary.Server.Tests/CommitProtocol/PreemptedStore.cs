@@ -38,22 +38,11 @@ internal sealed class PreemptedStore(Action preempt) : DelegatingStore
         }
     }
 
-    private sealed class ObservedSnapshot(IStoreSnapshot snapshot, PreemptedStore store) : IStoreSnapshot
+    private sealed class ObservedSnapshot(IStoreSnapshot snapshot, PreemptedStore store) : DelegatingSnapshot(snapshot)
     {
-        public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
-            where T : class? =>
-            snapshot.Read(family, key, state, reader);
-
-        public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) => snapshot.Scan(family, start, end);
-
-        public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>
-            snapshot.ScanOnce(family, start, end);
-
-        public IReadOnlyList<StoreChunk> Chunks(Family family) => snapshot.Chunks(family);
-
-        public void Dispose()
+        public override void Dispose()
         {
-            snapshot.Dispose();
+            base.Dispose();
             store.Preempt();
         }
     }
