@@ -7,16 +7,25 @@ public sealed partial class RocksStore
     private const long MinEarlyFlushBytes = 2 << 20;
     private const double EarlyFlushPerLiveByte = 0.125;
 
+    // Under heavy writes, the memtables hold what arrives during this many calls of FitMemory.
+    private const int MinFitsPerFlush = 2;
+
+    private long _writtenAtFit;
     private long _writtenAtEarlyFlush;
 
-    /// <summary>Fits the memtables to the data, and lets the caches grow beyond their configured sizes, or shrink back.</summary>
+    /// <summary>Fits the memtables to the data and the load, and lets the caches grow beyond their configured sizes or shrink back.</summary>
     /// <param name="liveBytes">The size of the current keys and values.</param>
     /// <param name="maxExtraBytes">The limit on the growth of both caches together.</param>
     /// <returns>Whether <see cref="WarmCache"/> is due.</returns>
     public bool FitMemory(double liveBytes, long maxExtraBytes) => Using(() =>
     {
-        // Large values fill a memtable quickly, however few keys there are.
-        _memory.FitMemtables(UsesBlobFiles ? double.MaxValue : liveBytes);
+        // Each few flushes make RocksDB rewrite the current data, so a budget of that size keeps the cost per write level.
+        var written = _writer.WrittenBytes;
+        var wanted = Math.Max(liveBytes, MinFitsPerFlush * (written - _writtenAtFit));
+        _writtenAtFit = written;
+
+        // A burst of large values would fill small memtables before the next call.
+        _memory.FitMemtables(UsesBlobFiles ? double.MaxValue : wanted);
         return _memory.FitCaches(liveBytes, maxExtraBytes);
     });
 

@@ -29,9 +29,9 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
 
     public ValueCache? Values { get; } = options.ValueCacheBytes > 0 ? new ValueCache(options.ValueCacheBytes) : null;
 
-    /// <summary>Each few flushes make RocksDB rewrite the current data, so a budget of that size keeps the cost per write level.</summary>
-    public void FitMemtables(double liveBytes) => Native.rocksdb_write_buffer_manager_set_buffer_size(
-        Memtables, (nuint)Math.Min(Math.Max(liveBytes, MinMemtableBytes), options.MemtableBytes));
+    /// <summary>Sets the budget of the memtables, within its limits.</summary>
+    public void FitMemtables(double wantedBytes) => Native.rocksdb_write_buffer_manager_set_buffer_size(
+        Memtables, (nuint)Math.Min(Math.Max(wantedBytes, MinMemtableBytes), options.MemtableBytes));
 
     /// <summary>Returns true if the value cache has grown, and can now hold all the data.</summary>
     public bool FitCaches(double liveBytes, long maxExtraBytes)
