@@ -1,3 +1,4 @@
+using Granary.Replication;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Runtime;
 using Orleans.Runtime.Messaging;
@@ -11,9 +12,7 @@ namespace Granary.Hosting.Logging;
 /// </remarks>
 internal sealed partial class UnreachableSiloFilter(LoggerFactory loggers) : ILoggerFactory
 {
-    private const long IntervalMilliseconds = 60_000;
-
-    private long _nextWarning;
+    private readonly MessageThrottle _throttle = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
     public static void AddTo(IServiceCollection services)
     {
@@ -45,9 +44,7 @@ internal sealed partial class UnreachableSiloFilter(LoggerFactory loggers) : ILo
 
     private void Report(Exception exception)
     {
-        var now = Environment.TickCount64;
-        var next = Interlocked.Read(ref _nextWarning);
-        if (now >= next && Interlocked.CompareExchange(ref _nextWarning, now + IntervalMilliseconds, next) == next)
+        if (_throttle.TryPass())
         {
             var firstLine = exception.Message.Split('\n', 2, StringSplitOptions.TrimEntries)[0];
             LogUnreachable(loggers.CreateLogger<UnreachableSiloFilter>(), firstLine);

@@ -10,8 +10,6 @@ namespace Granary.Streams.Delivery;
 /// <summary>Sends one subscription's batches to its grain, one at a time, and each until the grain acknowledges it.</summary>
 internal sealed partial class GrainDelivery(Subscription subscription, StreamCursor cursor, DeliveryServices services) : IDisposable
 {
-    private const int MaxFailoverAttempts = 25;
-
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _attempted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile StreamCursor _cursor = cursor;
@@ -78,7 +76,7 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
             catch (Exception exception)
             {
                 RecordFailure(StreamRetries.Summarize(exception), isOfHandler: false);
-                LogFailure(exception);
+                services.Retries.Log(exception, _failure!.Count, subscription.Stream, subscription.Grain.ToString());
             }
 
             _attempted.TrySetResult();
@@ -156,16 +154,6 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
         var before = _failure ?? new DeliveryFailure(Progress.Pending, Count: 0, HandlerCount: 0, error);
         _failure = new DeliveryFailure(before.Revision, before.Count + 1, before.HandlerCount + (isOfHandler ? 1 : 0), error);
         services.Metrics.CountFailure(subscription.Grain.Type);
-    }
-
-    // The loss of a silo fails many deliveries for a moment, and has a log line of its own.
-    private void LogFailure(Exception exception)
-    {
-        var attempts = _failure!.Count;
-        if (exception is not (SiloUnavailableException or OrleansMessageRejectionException) || attempts > MaxFailoverAttempts)
-        {
-            services.Retries.Log(exception, attempts, subscription.Stream, subscription.Grain.ToString());
-        }
     }
 
     // The timeout doubles each time that it expires. A slow grain that deactivates after each batch could otherwise never acknowledge one.
