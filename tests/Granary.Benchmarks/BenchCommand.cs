@@ -25,6 +25,7 @@ internal static class BenchCommand
         CompareCommand.CreateSnapshot(),
         CompareCommand.CreateCompaction(),
         CompareCommand.CreateLease(),
+        CompareCommand.CreateKeepAlive(),
         CompareCommand.CreateDeletion(),
         CompareCommand.CreateSecurity(),
         CompareCommand.CreateFailover(),

@@ -126,6 +126,17 @@ internal static class CompareCommand
         });
     }
 
+    public static Command CreateKeepAlive()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "keep-alive",
+            "Compare the rate of lease renewals with etcd's.",
+            [rounds],
+            (parsed, quick, report, cancellationToken) =>
+                new LeaseComparison(Options(quick, parsed.GetValue(rounds)), report).RunKeepAlives(cancellationToken));
+    }
+
     public static Command CreateDeletion()
     {
         var rounds = RoundsOption();

@@ -169,13 +169,13 @@ internal sealed class LeaseGrain(
     /// <summary>Rejects a caller that is not a user, or lacks permission for the keys attached to one of the leases.</summary>
     private void CheckAttached(Caller caller, IEnumerable<long> ids, Func<Access, IKeyspaceView, long, EtcdError?> check)
     {
-        using var view = replica.View();
-        var access = Access.Of(view.Auth, caller);
-        if (access.IsFree)
+        if (Access.Of(replica.State.Auth, caller).IsFree)
         {
             return;
         }
 
+        using var view = replica.View();
+        var access = Access.Of(view.Auth, caller);
         EtcdException.ThrowIf(AccessRules.CheckUser(view.Auth, caller));
         foreach (var id in ids)
         {

@@ -60,7 +60,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool 
 
         // A client needs time to find the new leader.
         var seconds = checkpointSeconds == 0 ? ttlSeconds : Math.Max(checkpointSeconds, ILeaseGrain.MinTtlSeconds);
-        var lease = new Lease(id, ttlSeconds) { RestartSeconds = seconds, Deadline = DeadlineOf(seconds) };
+        var lease = new Lease(id, ttlSeconds) { RestartSeconds = seconds, Deadline = DeadlineOf(seconds, Now()) };
         _leases[id] = lease;
         _queue.Enqueue(lease, lease.Deadline);
         metrics.Live.Add(1);
@@ -128,21 +128,19 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool 
 
     private bool TryRestart(Lease lease, long seconds)
     {
-        if (lease.HasExpired || lease.Deadline <= Now())
+        var now = Now();
+        if (lease.HasExpired || lease.Deadline <= now)
         {
             return false;
         }
 
         lease.RestartSeconds = seconds;
-        lease.Deadline = DeadlineOf(seconds);
+        lease.Deadline = DeadlineOf(seconds, now);
         return true;
     }
 
-    private long DeadlineOf(long ttlSeconds)
-    {
-        var now = Now();
-        return ttlSeconds > (long.MaxValue - now) / time.TimestampFrequency ? long.MaxValue : now + (ttlSeconds * time.TimestampFrequency);
-    }
+    private long DeadlineOf(long ttlSeconds, long now) =>
+        ttlSeconds > (long.MaxValue - now) / time.TimestampFrequency ? long.MaxValue : now + (ttlSeconds * time.TimestampFrequency);
 
     /// <summary>The lease clock, which excludes all pauses.</summary>
     private long Now()

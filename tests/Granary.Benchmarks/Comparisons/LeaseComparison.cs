@@ -30,16 +30,45 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
 
     public async Task Run(CancellationToken cancellationToken)
     {
+        await RunKeepAlives(cancellationToken);
         var rounds = await Rounds<Statistics>.Run(options.Rounds, "leases", product => Measure(product, cancellationToken));
         var table = report.Table("Leases");
         rounds.Row(table, $"grants/s, {Clients} clients", "F0", Better.More, f => f.Grants.PerSecond, isPrincipal: true);
         rounds.Row(table, "server CPU, µs/grant", "F1", Better.Less, f => f.Grants.ServerCpuMicroseconds);
-        rounds.Row(table, $"keep-alives/s, {KeptAliveLeases} leases on {KeepAliveStreams} streams", "F0", Better.More, f => f.KeepAlives.PerSecond, isPrincipal: true);
-        rounds.Row(table, "server CPU, µs/keep-alive", "F1", Better.Less, f => f.KeepAlives.ServerCpuMicroseconds);
         rounds.Row(table, $"revokes/s, {Clients} clients", "F0", Better.More, f => f.Revokes.PerSecond, isPrincipal: true);
         rounds.Row(table, "server CPU, µs/revoke", "F1", Better.Less, f => f.Revokes.ServerCpuMicroseconds);
         LargeDeletionComparison.WriteRows(table, rounds, f => f.ByLease, f => f.ByRange);
         rounds.Row(table, "CPU used by others, %", "F0", Better.Neither, f => 100 * f.OthersCpuShare);
+    }
+
+    public async Task RunKeepAlives(CancellationToken cancellationToken)
+    {
+        var rounds = await Rounds<Rate>.Run(options.Rounds, "keep-alives", async product =>
+        {
+            await using var server = await Server.Start(product, cancellationToken);
+            return await KeepAlives(new Uri(server.Address), server.ProcessId, options.Warmup, options.Duration, cancellationToken);
+        });
+        var table = report.Table($"Keep-alives, {KeptAliveLeases} leases on {KeepAliveStreams} streams");
+        rounds.Row(table, "keep-alives/s", "F0", Better.More, f => f.PerSecond, isPrincipal: true, target: 1.5);
+        rounds.Row(table, "server CPU, µs/keep-alive", "F1", Better.Less, f => f.ServerCpuMicroseconds);
+        rounds.Row(table, "client CPU, µs/keep-alive", "F1", Better.Neither, f => f.ClientCpuMicroseconds);
+    }
+
+    /// <summary>Grants leases, and renews them as fast as the server allows.</summary>
+    public static async Task<Rate> KeepAlives(
+        Uri endpoint, int processId, TimeSpan warmup, TimeSpan duration, CancellationToken cancellationToken)
+    {
+        var connections = Connection.Open(endpoint, Connections);
+        try
+        {
+            var leases = await GrantMany(connections, KeptAliveLeases, cancellationToken);
+            await KeepAlive(connections, leases, warmup, processId, cancellationToken);
+            return await KeepAlive(connections, leases, duration, processId, cancellationToken);
+        }
+        finally
+        {
+            Array.ForEach(connections, static connection => connection.Dispose());
+        }
     }
 
     public async Task RunMemory(CancellationToken cancellationToken)
@@ -59,10 +88,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
         {
             // Warms up both runtimes before anything is reported.
             await Revoke(connections, (await Grant(connections, options.Warmup / 3, server.ProcessId, cancellationToken)).Leases, server.ProcessId, cancellationToken);
-            var kept = await GrantMany(connections, KeptAliveLeases, cancellationToken);
-            await KeepAlive(connections, kept, options.Warmup, server.ProcessId, cancellationToken);
 
-            var keepAlives = await KeepAlive(connections, kept, options.Duration, server.ProcessId, cancellationToken);
             var (grants, granted) = await Grant(connections, options.Duration, server.ProcessId, cancellationToken);
             var revokes = await Revoke(connections, granted, server.ProcessId, cancellationToken);
 
@@ -70,7 +96,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
             await LargeDeletion.ByLease(connections, cancellationToken);
             var byLease = await LargeDeletion.ByLease(connections, cancellationToken);
             var byRange = await LargeDeletion.ByRange(connections, cancellationToken);
-            return new Statistics(grants, keepAlives, revokes, byLease, byRange, others.Share());
+            return new Statistics(grants, revokes, byLease, byRange, others.Share());
         }
         finally
         {
@@ -179,16 +205,19 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
     /// <summary>Measures the elapsed time and the server's CPU time from its creation.</summary>
     private sealed record Meter(int ProcessId, TimeSpan Cpu, long Begin)
     {
+        private readonly TimeSpan _clientCpu = Environment.CpuUsage.TotalTime;
+
         public TimeSpan Elapsed => Stopwatch.GetElapsedTime(Begin);
 
         public static Meter Start(int processId) => new(processId, ProcessSample.Of(processId).Cpu, Stopwatch.GetTimestamp());
 
-        public Rate Rate(int count) =>
-            new(count / Elapsed.TotalSeconds, (ProcessSample.Of(ProcessId).Cpu - Cpu).TotalMicroseconds / Math.Max(1, count));
+        public Rate Rate(int count) => new(
+            count / Elapsed.TotalSeconds,
+            (ProcessSample.Of(ProcessId).Cpu - Cpu).TotalMicroseconds / Math.Max(1, count),
+            (Environment.CpuUsage.TotalTime - _clientCpu).TotalMicroseconds / Math.Max(1, count));
     }
 
-    private sealed record Rate(double PerSecond, double ServerCpuMicroseconds);
+    public sealed record Rate(double PerSecond, double ServerCpuMicroseconds, double ClientCpuMicroseconds);
 
-    private sealed record Statistics(
-        Rate Grants, Rate KeepAlives, Rate Revokes, LargeDeletion ByLease, LargeDeletion ByRange, double OthersCpuShare);
+    private sealed record Statistics(Rate Grants, Rate Revokes, LargeDeletion ByLease, LargeDeletion ByRange, double OthersCpuShare);
 }

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Load;
 using Granary.Protos;
 using Granary.TestSupport;
@@ -45,6 +46,7 @@ internal static class TrainingRun
         await Load("TLS", load with { Workload = Workload.Mixed, Endpoints = [secure], Credentials = ports.Trust }, cancellationToken);
         await Snapshot(secure, ports.Trust, cancellationToken);
         await Leases(secure, ports.Trust, LeasesOfSingleServer / 2, cancellationToken);
+        await LeaseComparison.KeepAlives(plain, server.ProcessId, warmup: TimeSpan.Zero, EachLoad, cancellationToken);
 
         var user = ports.Trust with { Token = await EnableAuthentication(plain, cancellationToken) };
         foreach (var workload in (Workload[])[Workload.Mixed, Workload.Kubernetes])
