@@ -134,7 +134,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
                 provider, MemberId, _member.Options, _member.State, _member.View, _member.Client, _member.Registered, logger);
         });
         services.AddHostedService(provider => new SiloTableUpdates(
-            _member.View, _member.Options.Times.HeartbeatInterval, provider.GetRequiredService<IClusterMembershipService>()));
+            _member.View, _member.Options.Times, provider.GetRequiredService<IClusterMembershipService>()));
     }
 
     public ILogEngine Attach(Replica replica, Follower follower, KnownLeader known) => _records = _member.Attach(replica, follower, known);

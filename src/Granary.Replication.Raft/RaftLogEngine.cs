@@ -89,7 +89,8 @@ internal sealed partial class RaftLogEngine(
             TrackLeader();
             if (_replay.Index >= through && !follower.CleanUp())
             {
-                published.Wait(options.Times.HeartbeatInterval, cancellationToken);
+                // Each heartbeat ends the wait, so while they arrive the timeout need not.
+                published.Wait(options.Times.HeartbeatInterval * (_isFollowing ? 1.6 : 1), cancellationToken);
             }
         }
     }

@@ -193,7 +193,7 @@ internal sealed class RaftMember : IAsyncDisposable
     // Keeps a connection to each member ready for an election, and lets a removed member find out.
     private async Task Probe(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(ProbeInterval);
+        using var timer = new PeriodicTimer(ProbeInterval, CoarseClock.Instance);
         do
         {
             await Task.WhenAll(MemberFeeds.Receivers(Id, Log, View.Latest).Select(row => Client.StatusOf(row.Id, stopping)));

@@ -88,7 +88,9 @@ public sealed partial class RoleMetricsTests : RaftTest
 
     private static async Task AssertExports(string address, IEnumerable<string> names)
     {
-        var exported = (await PlainHttp.Get($"{address}/metrics", Cancellation)).Split('\n').Select(static line => line.Split(' ', '{')[0]);
+        var page = await PlainHttp.Get($"{address}/metrics", Cancellation);
+        Assert.DoesNotContain("otel_metric_overflow", page, StringComparison.Ordinal);
+        var exported = page.Split('\n').Select(static line => line.Split(' ', '{')[0]);
         Assert.Empty(names.Except(exported));
     }
 

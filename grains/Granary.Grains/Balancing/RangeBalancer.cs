@@ -4,6 +4,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Granary.Mvcc.Policies;
+using Granary.Replication;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.Hosting;
@@ -34,7 +35,7 @@ internal sealed partial class RangeBalancer(
         var last = time.GetTimestamp();
         while (true)
         {
-            await Task.Delay(isChurn ? options.ChurnInterval : Period, time, stoppingToken);
+            await Task.Delay(isChurn ? options.ChurnInterval : Period, CoarseClock.For(time), stoppingToken);
             var (leader, before) = (leadership.Leader, last);
             last = time.GetTimestamp();
             if (!leader.IsLocal || replica.State.Ranges is not { } map)

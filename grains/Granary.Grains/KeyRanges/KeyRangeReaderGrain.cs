@@ -19,7 +19,7 @@ namespace Granary.Grains.KeyRanges;
 /// The first step of a range runs in the grain's turn, from the caches only. If it needs the disk, it starts again on a scan thread, where
 /// it does not wait for long scans. Further steps need a slot, and also run on a scan thread.
 /// </remarks>
-[StatelessWorker, Reentrant, GrainDirectory(KeyedGrainDirectory.OfThisSilo)]
+[StatelessWorker(-1, removeIdleWorkers: false), Reentrant, GrainDirectory(KeyedGrainDirectory.OfThisSilo)]
 internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyRangeMetrics metrics) : Grain, IKeyRangeReaderGrain
 {
     private const int EntriesPerStep = 256;

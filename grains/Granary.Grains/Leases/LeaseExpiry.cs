@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Errors;
+using Granary.Replication;
 using Granary.Replication.Commits;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
@@ -74,7 +75,8 @@ internal sealed partial class LeaseExpiry(
             }
 
             running.RemoveWhere(static task => task.IsCompleted);
-            var wait = Task.Delay(Delay(timers.UntilNext()), time, deactivating);
+            var untilNext = timers.UntilNext();
+            var wait = Task.Delay(Delay(untilNext), untilNext < 2 * CheckInterval ? time : CoarseClock.For(time), deactivating);
             await (running.Count < MaxConcurrentRevocations ? wait : Task.WhenAny([wait, .. running])).ConfigureAwait(
                 ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         }

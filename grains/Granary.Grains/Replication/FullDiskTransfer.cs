@@ -1,3 +1,4 @@
+using Granary.Replication;
 using Granary.Replication.Transitions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -23,7 +24,7 @@ internal sealed partial class FullDiskTransfer(
         long? since = null;
         while (!stoppingToken.IsCancellationRequested)
         {
-            await Task.Delay(CheckInterval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(CheckInterval, CoarseClock.For(time), stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             since = roles.IsOwnDiskFull ? since ?? time.GetTimestamp() : null;
             if (since is { } begin && time.GetElapsedTime(begin) > NoSpaceTimeout && !stoppingToken.IsCancellationRequested)
             {

@@ -1,4 +1,5 @@
 using System.Net;
+using Granary.Replication;
 using Granary.Replication.Engines;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -27,7 +28,7 @@ public sealed class MemberDirectory(IClusterEngine engine, TimeProvider time, IL
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         var retries = new RetryLog(engine.Location, logger);
-        using var timer = new PeriodicTimer(RefreshInterval, time);
+        using var timer = new PeriodicTimer(RefreshInterval, CoarseClock.For(time));
         while (await timer.WaitForNextTickAsync(stoppingToken))
         {
             try

@@ -1,6 +1,7 @@
 using Granary.Api.Membership;
 using Granary.Api.Routing;
 using Granary.Grains.Replication;
+using Granary.Replication;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 
@@ -75,7 +76,7 @@ internal sealed class ClusterQuota(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        using var timer = new PeriodicTimer(Interval, options.Time);
+        using var timer = new PeriodicTimer(Interval, CoarseClock.For(options.Time));
         while (await timer.WaitForNextTickAsync(stoppingToken))
         {
             await AskUnknown().WaitAsync(stoppingToken);

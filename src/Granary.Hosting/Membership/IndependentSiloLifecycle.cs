@@ -8,7 +8,7 @@ namespace Granary.Hosting.Membership;
 internal sealed class IndependentSiloLifecycle(ILogger<SiloLifecycleSubject> logger, ILocalSiloDetails silo, bool probesSilos)
     : SiloLifecycleSubject(logger, silo)
 {
-    // Silos that respond need far less, and all publish their load every second anyway.
+    // Silos that respond need far less, and all publish their load periodically anyway.
     private static readonly TimeSpan LoadTimeout = TimeSpan.FromMilliseconds(250);
 
     public override IDisposable Subscribe(string observerName, int stage, ILifecycleObserver observer)

@@ -1,5 +1,6 @@
 using Granary.Grains.Replication;
 using Granary.Hosting.Metrics;
+using Granary.Replication;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 
@@ -19,7 +20,7 @@ internal sealed class PeerProbes(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        using var timer = new PeriodicTimer(Interval, time);
+        using var timer = new PeriodicTimer(Interval, CoarseClock.For(time));
         do
         {
             var others = members.LastKnown.Where(member => member.Silo.Length > 0 && member.Id != leadership.MemberId).ToList();

@@ -4,6 +4,7 @@ using System.IO.Pipelines;
 using System.Net;
 using Granary.Grains.Replication;
 using Granary.Hosting.Metrics;
+using Granary.Replication;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -23,7 +24,7 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
     private const int MaxPreambleBytes = 1024;
     private const uint SiloAddressField = 2;
 
-    // Two silos exchange messages every second, so only a spare connection can be silent and healthy, and Orleans does not replace it.
+    // Two silos probe each other every two seconds, so only a spare connection can be silent and healthy. Orleans does not replace it.
     // It is shorter than a request's timeout.
     private const int MaxSilentSeconds = 5;
 
@@ -47,7 +48,7 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
 
         var silentSeconds = 0;
         var second = TimeSpan.FromSeconds(1);
-        await using var timer = TimeProvider.System.CreateTimer(_ => CloseIfSilent(), state: null, second, second);
+        await using var timer = CoarseClock.Instance.CreateTimer(_ => CloseIfSilent(), state: null, second, second);
         try
         {
             await metrics.TrafficOf(silo).Serve(connection, next, onReceived: () => Volatile.Write(ref silentSeconds, 0));

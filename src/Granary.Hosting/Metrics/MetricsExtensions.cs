@@ -22,11 +22,6 @@ internal static class MetricsExtensions
     // Instruments with this unit are exported only under etcd's name, because the Prometheus convention is seconds.
     private const string Milliseconds = "ms";
 
-    // Memory for a metric's cardinality limit is allocated up front. None of these metrics comes close to its limit. The RPC metrics, by method and status,
-    // keep the default of 2000.
-    private const int MaxSeries = 100;
-    private const int MaxSeriesOfOthers = 500;
-
     private static readonly string[] MeterNames =
     [
         KeyRangeMetrics.MeterName, CommitLogMetrics.Name, StorageMetrics.Name, HealthMetrics.MeterName, RpcMetrics.MeterName, ServerInstruments.MeterName,
@@ -37,11 +32,14 @@ internal static class MetricsExtensions
     /// <summary>Exports the meters of one server. Other servers in the process have factories of their own, whose meters are dropped here.</summary>
     /// <param name="services">The server's services.</param>
     /// <param name="meters">The server's meter factory. The caller disposes of it.</param>
-    public static void AddGranaryMetrics(this IServiceCollection services, IMeterFactory meters)
+    /// <param name="hasApplication">Whether the silo hosts an application's grains.</param>
+    public static void AddGranaryMetrics(this IServiceCollection services, IMeterFactory meters, bool hasApplication)
     {
         // A meter without a scope, such as the runtime's, describes the whole process. Meters that an embedding application adds are its own choice.
         bool IsOfAnotherHost(Instrument instrument) => instrument.Meter.Scope is { } scope && scope != meters && MeterNames.Contains(instrument.Meter.Name);
         bool IsOurs(Instrument instrument) => IsGranary(instrument, meters);
+        int LimitOf(Instrument instrument) =>
+            MeterNames.Contains(instrument.Meter.Name) ? SeriesLimits.Of(instrument, hasApplication) : SeriesLimits.Many;
 
         services.AddSingleton(meters).AddMetrics();
         services.AddSingleton<ServerInstruments>();
@@ -63,8 +61,8 @@ internal static class MetricsExtensions
 
             metrics.AddView(instrument =>
                 IsOfAnotherHost(instrument) ? MetricStreamConfiguration.Drop
-                : IsOurs(instrument) || instrument.Meter.Name == RpcMetrics.MeterName ? null
-                : new MetricStreamConfiguration { CardinalityLimit = MaxSeriesOfOthers });
+                : IsOurs(instrument) ? null
+                : new MetricStreamConfiguration { CardinalityLimit = LimitOf(instrument) });
 
             metrics.AddPrometheusExporter(prometheus =>
             {
@@ -125,8 +123,11 @@ internal static class MetricsExtensions
     private static bool IsGranary(Instrument instrument, IMeterFactory meters) =>
         instrument.Meter.Scope == meters && instrument.Name.StartsWith("granary.", StringComparison.Ordinal);
 
-    private static MetricStreamConfiguration Named(Instrument instrument, string name, double[] bounds) =>
-        instrument.GetType().GetGenericTypeDefinition() == typeof(Histogram<>)
-            ? new ExplicitBucketHistogramConfiguration { Name = name, Boundaries = bounds, CardinalityLimit = MaxSeries }
-            : new MetricStreamConfiguration { Name = name, CardinalityLimit = MaxSeries };
+    private static MetricStreamConfiguration Named(Instrument instrument, string name, double[] bounds)
+    {
+        var limit = SeriesLimits.Of(instrument, hasApplication: false);
+        return instrument.GetType().GetGenericTypeDefinition() == typeof(Histogram<>)
+            ? new ExplicitBucketHistogramConfiguration { Name = name, Boundaries = bounds, CardinalityLimit = limit }
+            : new MetricStreamConfiguration { Name = name, CardinalityLimit = limit };
+    }
 }

@@ -14,7 +14,7 @@ namespace Granary.Hosting.Startup;
 /// <summary>Composes what a server and a witness share: Kestrel with its listeners, logging and metrics.</summary>
 internal static class ListenerComposition
 {
-    public static WebApplicationBuilder CreateBuilder(ServerOptions options, IMeterFactory meters)
+    public static WebApplicationBuilder CreateBuilder(ServerOptions options, IMeterFactory meters, bool hasApplication)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "granary" });
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
@@ -32,7 +32,7 @@ internal static class ListenerComposition
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = ServerContext.ShutdownTimeout);
 
         // Before the silo, so that measurements from its grains' activation are recorded.
-        builder.Services.AddGranaryMetrics(meters);
+        builder.Services.AddGranaryMetrics(meters, hasApplication);
         return builder;
     }
 }

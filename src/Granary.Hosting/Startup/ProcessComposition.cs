@@ -12,11 +12,11 @@ internal static class ProcessComposition
     public static WebApplicationBuilder CreateBuilder(ServerContext server, PeerNetwork network, StoreHost store)
     {
         var options = server.Options;
-        var builder = ListenerComposition.CreateBuilder(options, server.Diagnostics.Meters);
+        var builder = ListenerComposition.CreateBuilder(options, server.Diagnostics.Meters, hasApplication: server.ConfigureSilo is not null);
         var services = builder.Services;
         services.AddSingleton(options).AddSingleton(server.Restart).AddSingleton(store);
         services.AddSingleton<IHostedService>(new HostedStep(_ => store.StartBackup(), _ => store.StopBackup()));
-        builder.UseOrleans(silo => silo.UseGranary(options, network, store));
+        builder.UseOrleans(silo => silo.UseGranary(server, network, store));
         if (server.IsProgram)
         {
             // Notifies systemd of readiness and shutdown. The configured log format is kept.

@@ -4,7 +4,7 @@ using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Stores;
 using Granary.Orleans;
-using Granary.Settings;
+using Granary.Replication;
 using Granary.WebConsole.GrainDashboard;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -14,8 +14,9 @@ namespace Granary.Hosting.Startup;
 /// <summary>Composes the silo that is in the same process.</summary>
 internal static class SiloComposition
 {
-    public static void UseGranary(this ISiloBuilder silo, ServerOptions options, PeerNetwork network, StoreHost store)
+    public static void UseGranary(this ISiloBuilder silo, ServerContext server, PeerNetwork network, StoreHost store)
     {
+        var options = server.Options;
         silo.AddGranaryGrains(GrainSettings.Of(options));
         silo.Configure<SiloOptions>(one => one.SiloName = options.Name);
         silo.Services.AddSingleton<SiloFailure>();
@@ -43,10 +44,25 @@ internal static class SiloComposition
         });
 
         // By default Orleans preallocates its directory cache for a million grain addresses. Granary's own grains need none.
-        silo.Configure<GrainDirectoryOptions>(static directory => directory.CacheSize = 50_000);
+        silo.Configure<GrainDirectoryOptions>(directory => directory.CacheSize = server.FailsOverGrains ? 50_000 : 5000);
         silo.Configure<GrainCollectionOptions>(collection => collection.CollectionAge = TimeSpan.FromDays(1));
 
         // Orleans fails every activation while this clock is set back by more than the collection age.
         silo.Services.AddKeyedSingleton<TimeProvider>(TimeProviderNames.ActivationManagement, new SteadyClock());
+        if (!server.FailsOverGrains)
+        {
+            ReduceIdleWork(silo);
+        }
+    }
+
+    // The store's own grains are not placed by load, and have no precise timers.
+    private static void ReduceIdleWork(ISiloBuilder silo)
+    {
+        silo.Configure<DeploymentLoadPublisherOptions>(static load => load.DeploymentLoadPublisherRefreshTime = TimeSpan.FromSeconds(10));
+        string[] areas = [TimeProviderNames.Membership, TimeProviderNames.Messaging, TimeProviderNames.Grains];
+        foreach (var area in areas)
+        {
+            silo.Services.AddKeyedSingleton<TimeProvider>(area, CoarseClock.Instance);
+        }
     }
 }

@@ -51,7 +51,9 @@ internal sealed class LeaderFailureDetector(RaftNode node, LeaderContact contact
     /// <summary>Calls the leader regularly. A leader that hears no such call hands over, because it gets no forwarded writes.</summary>
     public async Task ShowReachability(Func<bool> isVoter, CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(times.HeartbeatInterval);
+        // The leader waits for its own election timeout, which may be shorter than this member's.
+        var interval = Math.Min(3 * times.HeartbeatInterval.Ticks, times.ElectionTimeout.Ticks / 3);
+        using var timer = new PeriodicTimer(TimeSpan.FromTicks(interval), CoarseClock.Instance);
         var called = 0UL;
         var call = Task.CompletedTask;
         while (await timer.WaitForNextTickAsync(stopping))

@@ -92,7 +92,8 @@ internal sealed class MemberFeeds(
                 next = Task.Delay(times.HeartbeatInterval, termEnded);
             }
 
-            await next.WaitAsync(times.HeartbeatInterval, termEnded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await next.WaitAsync(times.HeartbeatInterval, CoarseClock.Instance, termEnded)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 }

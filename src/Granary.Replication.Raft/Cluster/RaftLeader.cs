@@ -32,7 +32,7 @@ internal sealed class RaftLeader(
     /// <summary>When the role loop was last able to claim a term.</summary>
     public LastSeen LastReady { get; } = new();
 
-    /// <summary>When another voter last reached this one. A follower does so once per heartbeat interval.</summary>
+    /// <summary>When another voter last reached this one. A follower does so several times per election timeout.</summary>
     public LastSeen LastReached { get; } = new();
 
     public bool IsReady => !_hasStopped && LastReady.IsWithin(options.Times.ElectionTimeout);
@@ -104,7 +104,8 @@ internal sealed class RaftLeader(
                 // The term is over, or a new voter has fallen behind again.
             }
 
-            await changed.WaitAsync(options.Times.HeartbeatInterval, termEnded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await changed.WaitAsync(options.Times.HeartbeatInterval, CoarseClock.Instance, termEnded)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

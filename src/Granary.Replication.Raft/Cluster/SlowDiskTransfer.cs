@@ -17,7 +17,7 @@ internal sealed partial class SlowDiskTransfer(
 
     public async Task Run(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(options.Times.ElectionTimeout / 2);
+        using var timer = new PeriodicTimer(options.Times.ElectionTimeout / 2, CoarseClock.Instance);
         while (await timer.WaitForNextTickAsync(stopping))
         {
             if (raftLeader.Won is { PreferredSuccessor.IsCompleted: false } won

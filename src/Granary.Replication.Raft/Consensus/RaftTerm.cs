@@ -187,7 +187,7 @@ public sealed class RaftTerm
                 _lease.Extend(sentAt,
                     voters.Ids.Union(_log.Voters.Ids).Select(_options.ElectionTimeoutOf).Append(_options.Times.ElectionTimeout).Min());
                 _pipeline.UpdateInterval();
-                await Task.Delay(_options.Times.HeartbeatInterval, TermEnded);
+                await Task.Delay(_options.Times.HeartbeatInterval, CoarseClock.Instance, TermEnded);
             }
         }
         catch (Exception exception) when (exception is OperationCanceledException || LibraryCluster.IsEndOfTerm(exception))

@@ -33,7 +33,7 @@ internal sealed class LogTrimmer(
 
     public async Task Run(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(Interval);
+        using var timer = new PeriodicTimer(Interval, CoarseClock.Instance);
         while (await timer.WaitForNextTickAsync(stopping))
         {
             CheckForCatchUp();

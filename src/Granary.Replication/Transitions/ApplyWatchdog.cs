@@ -13,7 +13,7 @@ internal sealed partial class ApplyWatchdog : IDisposable
     private const int ChecksPerElectionTimeout = 5;
     private const int MaxChecksPerWrite = 2 * ChecksPerElectionTimeout;
 
-    private readonly TaskCompletionSource _disposed = new();
+    private readonly ManualResetEventSlim _disposed = new(initialState: false, spinCount: 0);
     private readonly TaskCompletionSource _handedOver = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Thread _thread;
 
@@ -32,8 +32,9 @@ internal sealed partial class ApplyWatchdog : IDisposable
 
     public void Dispose()
     {
-        _disposed.TrySetResult();
+        _disposed.Set();
         _thread.Join();
+        _disposed.Dispose();
     }
 
     [LoggerMessage(2, LogLevel.Warning, "The store has been stalled for {Seconds:0.#} s, so this leader has resigned: check the disk.")]
@@ -44,7 +45,7 @@ internal sealed partial class ApplyWatchdog : IDisposable
         var write = 0L;
         var state = replica.State;
         var checks = 0;
-        while (!_disposed.Task.Wait(interval))
+        while (!_disposed.Wait(interval))
         {
             // A long write that publishes its steps, as the cleanup of a bulk deletion does, is not stalled.
             checks = write != 0 && write == applies.Current && ReferenceEquals(state, replica.State) ? checks + 1 : 0;

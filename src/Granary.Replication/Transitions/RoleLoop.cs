@@ -214,13 +214,18 @@ public sealed partial class RoleLoop : IDisposable
 
     private void WaitWhileLeading(CommitLog log, Task[] ends)
     {
-        do
+        // A wait for a task would spin before it blocks.
+        var signal = new Signal();
+        var ended = Task.WhenAny(ends);
+        ended.ContinueWith(_ => signal.Notify(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        while (!Array.Exists(ends, static end => end.IsCompleted))
         {
             if (log.IsLeading)
             {
                 _known.LastAlive.Mark();
             }
+
+            signal.Wait(_times.HeartbeatInterval, _stopping.Token);
         }
-        while (Task.WaitAny(ends, (int)_times.HeartbeatInterval.TotalMilliseconds, _stopping.Token) < 0);
     }
 }

@@ -388,7 +388,8 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         private double Earliest =>
             options.Times.ElectionTimeout.TotalMilliseconds * (EarliestCampaign + (options.HasLowElectionPriority ? CampaignSpread : 0));
 
-        public double HeartbeatThreshold => options.Times.HeartbeatInterval.TotalMilliseconds / Earliest;
+        // A term sends its own heartbeats, which renew its lease. With the same interval, the library would send a second one after each.
+        public double HeartbeatThreshold => 1.6 * options.Times.HeartbeatInterval.TotalMilliseconds / Earliest;
 
         public ElectionTimeout ElectionTimeout => new()
         {

@@ -1,0 +1,42 @@
+using System.Diagnostics.Metrics;
+using Granary.Api.Metrics;
+using Granary.Replication.Raft;
+using Granary.Streams.Subscribers;
+
+namespace Granary.Hosting.Metrics;
+
+/// <summary>
+/// The number of series that each metric can have. OpenTelemetry allocates about 100 bytes for each up front, and most of the nearly 300
+/// metrics have one series. Measurements beyond a limit are added to a series with the label <c>otel_metric_overflow</c>.
+/// </summary>
+internal static class SeriesLimits
+{
+    public const int Many = 500;
+
+    private const int Few = 32;
+    private const int OfRpcs = 2000;
+
+    // These have labels for members, silos, listeners, exception types or grain types.
+    private static readonly string[] MetersWithMany = [PeerMetrics.MeterName, RaftMetrics.MeterName];
+    private static readonly string[] NamesWithMany =
+    [
+        "dotnet.exceptions", "kestrel.connection", "kestrel.tls_handshake", "etcd_debugging_server_alarms", "orleans-messaging-pings",
+        "orleans-messaging-received-messages", "orleans-messaging-sent-messages", "orleans-catalog-activation-latency",
+        "orleans-catalog-activation-shutdown", "orleans-catalog-deactivation", "orleans-app-requests",
+    ];
+
+    /// <summary>Returns the limit for an instrument of one of the server's meters.</summary>
+    public static int Of(Instrument instrument, bool hasApplication)
+    {
+        var meter = instrument.Meter.Name;
+        if (meter == RpcMetrics.MeterName)
+        {
+            return OfRpcs;
+        }
+
+        var hasMany = MetersWithMany.Contains(meter)
+            || (hasApplication && meter is "Microsoft.Orleans" or SubscriptionMetrics.MeterName)
+            || Array.Exists(NamesWithMany, name => instrument.Name.StartsWith(name, StringComparison.Ordinal));
+        return hasMany ? Many : Few;
+    }
+}
