@@ -54,6 +54,20 @@ public sealed class FailingSubscriberTests : SiloTest
         await script.Recorder.Receives("teams/a/1");
     }
 
+    [Fact]
+    public async Task A_skip_of_a_large_commit_does_not_hide_a_compaction_that_has_removed_its_rest()
+    {
+        var poison = Store.Put(new byte[100_000], Keys("a/poison", 100));
+        await Start();
+        var recorder = await SubscribeWithPoison(poison, takesBatches: false);
+        var status = await FailsAt(poison);
+        Store.Put("a/lost");
+        var compacted = Store.Compact(Store.Put("a/1"));
+
+        Assert.True(Agent.Skip(status.Subscriber, id: null, poison));
+        await recorder.Receives($"compacted to {compacted}", "a/1");
+    }
+
     [Theory]
     [InlineData(false, 2)]
     [InlineData(true, 0)]
@@ -131,9 +145,8 @@ public sealed class FailingSubscriberTests : SiloTest
         await Task.WhenAll(Keys("g", 64).Select(grain => ScriptOf(grain).Recorder.Receives("a/1", "a/2")));
     }
 
-    private static Task RejectPoison(Commit? commit) => commit!.Events[0].Kv.Key.ToStringUtf8().Contains("poison", StringComparison.Ordinal)
-        ? throw new FormatException("poison")
-        : Task.CompletedTask;
+    private static Task RejectPoison(Commit? commit) =>
+        commit?.Events[0].Kv.Key.Span.IndexOf("poison"u8) >= 0 ? throw new FormatException("poison") : Task.CompletedTask;
 
     private Task StartWithLimit(int limit, Func<FailedCommit, bool> skips) => Start(configure: options =>
     {
@@ -162,7 +175,7 @@ public sealed class FailingSubscriberTests : SiloTest
 
     private async Task<SubscriptionStatus> FailsAt(long revision)
     {
-        await Recorder.Until($"a failure at {revision}", () => First() is { Failures: > 0 } first && first.Revision == revision);
+        await Recorder.Until($"a failure at {revision}", () => First() is { Failures: > 1 } first && first.Revision == revision);
         return First();
     }
 

@@ -8,7 +8,7 @@ namespace Granary.Hosting.Membership;
 /// <summary>Declares the silo of a killed process dead within about a second, so that an application's grains move to the others.</summary>
 /// <remarks>
 /// Orleans' probes take ten times as long, because silence does not distinguish a dead silo from a slow one. This needs three signs
-/// together: a connection in use has closed, the silo's port accepts no new one, and the engine receives no heartbeats from its member.
+/// together: a connection in use has closed, the silo's port refuses a new one, and the engine receives no heartbeats from its member.
 /// On Raft, the membership table itself checks the third.
 /// </remarks>
 /// <param name="hasHeartbeatsInTable">Whether the rows of the membership table have the times of the silos' heartbeats.</param>
@@ -17,9 +17,11 @@ internal sealed partial class ExitedSilos(
     bool hasHeartbeatsInTable) : BackgroundService
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan HeartbeatTimeout = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan MaxWatchTime = TimeSpan.FromSeconds(5);
+
+    // Orleans' probes take no longer.
+    private static readonly TimeSpan MaxWatchTime = TimeSpan.FromSeconds(15);
 
     // If it is full, Orleans' probes find the silo.
     private readonly Channel<EndPoint> _closed = Channel.CreateBounded<EndPoint>(8);
@@ -32,7 +34,7 @@ internal sealed partial class ExitedSilos(
         {
             if (membership.CurrentSnapshot.Members.Keys.FirstOrDefault(silo => silo.Endpoint.Equals(endpoint) && IsActive(silo)) is { } silo)
             {
-                // The table fails while the engine is unavailable, which the engine reports.
+                // The table fails while the engine is unavailable, which the engine reports. Orleans' probes then find the silo.
                 await Watch(silo, stoppingToken).WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
@@ -50,7 +52,7 @@ internal sealed partial class ExitedSilos(
         {
             // An exiting process may close its connections before its port.
             await Task.Delay(PollInterval, time, stoppingToken);
-            if (!IsActive(silo) || await SiloPorts.AcceptsConnection(silo.Endpoint, ConnectTimeout))
+            if (!IsActive(silo) || !await SiloPorts.RefusesConnection(silo.Endpoint, ConnectTimeout))
             {
                 return;
             }

@@ -71,11 +71,6 @@ internal sealed partial class DeliveryAgent(
             }
         }
 
-        if (isSkipped)
-        {
-            services.RetryNow();
-        }
-
         return isSkipped;
     }
 
@@ -118,7 +113,7 @@ internal sealed partial class DeliveryAgent(
             _table.Rebalance();
         }
 
-        services.RetryNow();
+        services.OnClusterChanged();
     }
 
     private void LoadSubscriptions()

@@ -12,7 +12,7 @@ internal sealed record DeliveryServices(
     Replica Replica, CommitFanOut FanOut, IGrainFactory Grains, IOptions<DurableSubscriptionOptions> Options,
     SubscriptionMetrics Metrics, ILogger<DeliveryAgent> Logger)
 {
-    private TaskCompletionSource _retry = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private TaskCompletionSource _clusterChange = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Identifies this silo to the grains that it delivers to.</summary>
     public Guid Owner { get; } = Guid.NewGuid();
@@ -22,9 +22,9 @@ internal sealed record DeliveryServices(
     /// <summary>Limits the warnings that a client can cause with each write.</summary>
     public MessageThrottle KeyWarnings { get; } = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
-    /// <summary>Completes at the next <see cref="RetryNow"/>.</summary>
-    public Task NextRetry => Volatile.Read(ref _retry).Task;
+    /// <summary>Completes when a silo joins, leaves or stops responding, after which an unreachable grain may be reachable.</summary>
+    public Task NextClusterChange => Volatile.Read(ref _clusterChange).Task;
 
-    /// <summary>Ends the delays of all failed deliveries, because their next attempt may have another result.</summary>
-    public void RetryNow() => Interlocked.Exchange(ref _retry, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+    public void OnClusterChanged() =>
+        Interlocked.Exchange(ref _clusterChange, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 }

@@ -17,11 +17,12 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
     private int _timeouts;
     private volatile DeliveryFailure? _failure;
 
-    // The end of the last batch for which the handler threw. Items are sent one at a time up to here, which finds the cause among them.
+    // The end of the last batch that failed. Items are sent one at a time up to here, which finds the cause among them.
     private ItemPosition _isolateUntil;
 
-    // The revision that an operator has skipped, or 0.
-    private long _skippedRevision;
+    // The item that an operator has skipped, which stands for all parts of its commit, and the signal that ends the delay for it.
+    private StreamItem? _skipped;
+    private volatile TaskCompletionSource? _skipRequested;
 
     // The position before the skipped items. The next batch starts there, or a grain that replays from a token would ask for them.
     private ItemPosition? _skippedFrom;
@@ -42,17 +43,18 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
     /// <summary>Makes the next attempt drop the items of a revision. Returns false unless the delivery is failing at it.</summary>
     public bool Skip(long revision)
     {
-        if (_failure?.Revision != revision)
+        if (_failure?.Cause is not { } cause || cause.Revision != revision)
         {
             return false;
         }
 
-        if (Interlocked.Exchange(ref _skippedRevision, revision) != revision)
+        if (Interlocked.Exchange(ref _skipped, cause) != cause)
         {
             LogSkipped(services.Logger, subscription.Grain, revision, subscription.Stream);
             services.Metrics.CountSkip(subscription.Grain.Type);
         }
 
+        _skipRequested?.TrySetResult();
         return true;
     }
 
@@ -63,39 +65,55 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
     {
         for (var retries = 0; !cancellationToken.IsCancellationRequested;)
         {
-            var retry = services.NextRetry;
+            var clusterChanged = services.NextClusterChange;
             var hasAdvanced = false;
+            StreamBatch? batch = null;
             try
             {
-                hasAdvanced = await Attempt(await _cursor.Read(cancellationToken), acknowledged, cancellationToken);
+                batch = await _cursor.Read(cancellationToken);
+                batch = batch.From.IsBefore(_isolateUntil) ? batch with { Items = batch.Items[..1] } : batch;
+                hasAdvanced = await Attempt(batch, acknowledged, cancellationToken);
             }
             catch (Exception) when (cancellationToken.IsCancellationRequested)
             {
                 // The delivery has been stopped.
             }
-            catch (Exception exception)
+            catch (Exception exception) when (batch is not null)
             {
-                RecordFailure(StreamRetries.Summarize(exception), isOfHandler: false);
+                RecordFailure(batch.Items, StreamRetries.Summarize(exception), isOfHandler: false);
                 services.Retries.Log(exception, _failure!.Count, subscription.Stream, subscription.Grain.ToString());
             }
 
             _attempted.TrySetResult();
-            if (!hasAdvanced)
-            {
-                var delay = StreamRetries.Delays.After(retries + 1);
-                await retry.WaitAsync(delay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-
-            retries = hasAdvanced || retry.IsCompleted ? 0 : retries + 1;
+            var mayRetryQuickly = hasAdvanced || await WaitForRetry(retries + 1, clusterChanged, cancellationToken);
+            retries = mayRetryQuickly ? 0 : retries + 1;
         }
 
         _cursor.Dispose();
     }
 
+    /// <summary>Returns true if the delay has ended early, because the next attempt may have another result.</summary>
+    private async Task<bool> WaitForRetry(int retries, Task clusterChanged, CancellationToken cancellationToken)
+    {
+        _skipRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        if (_failure?.Cause is { } cause && IsSkipped(cause))
+        {
+            return true;
+        }
+
+        // Handlers often fail during a failover, and quick retries would use up their limit.
+        var delay = Task.Delay(StreamRetries.Delays.After(retries), cancellationToken);
+        return await Task.WhenAny(delay, _skipRequested.Task, _failure is { HandlerCount: > 0 } ? delay : clusterChanged) != delay;
+    }
+
+    // A gap can start within a large commit. It is not a part of that commit, and its error must reach the grain.
+    private bool IsSkipped(StreamItem item) =>
+        Volatile.Read(ref _skipped) is { } skipped && skipped.Revision == item.Revision && (skipped.Commit is null) == (item.Commit is null);
+
     /// <summary>Returns false if the next attempt must wait.</summary>
     private async ValueTask<bool> Attempt(StreamBatch batch, Action acknowledged, CancellationToken cancellationToken)
     {
-        if (batch.Items[0].Revision == Volatile.Read(ref _skippedRevision))
+        if (IsSkipped(batch.Items[0]))
         {
             _skippedFrom ??= batch.From;
             Acknowledge(batch, count: 1, acknowledged);
@@ -105,7 +123,6 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
         batch = batch with
         {
             From = _skippedFrom ?? batch.From,
-            Items = batch.From.IsBefore(_isolateUntil) ? batch.Items[..1] : batch.Items,
             Failures = _failure?.Count ?? 0,
             HandlerFailures = _failure?.HandlerCount ?? 0,
         };
@@ -114,6 +131,7 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
         {
             using var previous = _cursor;
             _failure = null;
+            _skipped = null;
             _skippedFrom = null;
             _cursor = services.FanOut.Open(CommitStream.KeysOf(subscription.Stream), result.RewindTo);
             return true;
@@ -122,14 +140,14 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
         var completed = result.IsAcknowledged ? batch.Items.Length : result.Completed;
         if (completed > 0)
         {
+            _skipped = null;
             _skippedFrom = null;
             Acknowledge(batch, completed, acknowledged);
         }
 
         if (result.Error is not null)
         {
-            _isolateUntil = _isolateUntil.IsBefore(batch.Next) ? batch.Next : _isolateUntil;
-            RecordFailure(result.Error, isOfHandler: true);
+            RecordFailure(batch.Items[completed..], result.Error, isOfHandler: true);
             return false;
         }
 
@@ -149,10 +167,16 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
         acknowledged();
     }
 
-    private void RecordFailure(string error, bool isOfHandler)
+    private void RecordFailure(StreamItem[] suspects, string error, bool isOfHandler)
     {
-        var before = _failure ?? new DeliveryFailure(Progress.Pending, Count: 0, HandlerCount: 0, error);
-        _failure = new DeliveryFailure(before.Revision, before.Count + 1, before.HandlerCount + (isOfHandler ? 1 : 0), error);
+        if (_isolateUntil.IsBefore(suspects[^1].Next))
+        {
+            _isolateUntil = suspects[^1].Next;
+        }
+
+        var count = (_failure?.Count ?? 0) + 1;
+        var handlerCount = (_failure?.HandlerCount ?? 0) + (isOfHandler ? 1 : 0);
+        _failure = new DeliveryFailure(suspects[0].Revision, suspects is [var only] ? only : null, count, handlerCount, error);
         services.Metrics.CountFailure(subscription.Grain.Type);
     }
 
@@ -186,4 +210,5 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
 }
 
 /// <summary>The failed attempts to deliver one item, of which <paramref name="HandlerCount"/> have reached the grain's handler.</summary>
-internal sealed record DeliveryFailure(long Revision, int Count, int HandlerCount, string LastError);
+/// <param name="Cause">The item; null as long as a later one of its batch may have caused the failure.</param>
+internal sealed record DeliveryFailure(long Revision, StreamItem? Cause, int Count, int HandlerCount, string LastError);

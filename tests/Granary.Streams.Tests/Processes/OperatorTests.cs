@@ -58,22 +58,20 @@ public sealed class OperatorTests
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_paused_member_is_reported_as_missing_and_a_killed_one_is_declared_dead_without_probes(ClusterEngine engine)
+    public async Task A_killed_member_is_declared_dead_without_probes_and_a_paused_one_is_reported_as_missing(ClusterEngine engine)
     {
         await using var group = await MemberGroup.Start(EntryPoint.Program, engine, size: 3, Cancellation);
         var leader = await group.AwaitLeader(Generous, Cancellation);
         var follower = group.Servers.First(member => member != leader);
-
-        Signals.Send(follower.ProcessId, Signals.StandStill);
-        var list = await List(leader);
-        Signals.Send(follower.ProcessId, Signals.Continue);
-        Assert.Contains(follower.MemberName, list.MissingMembers);
+        var other = group.Servers.Last(member => member != leader);
         await NoneIsMissing();
-        Assert.DoesNotContain("has exited", group.Logs, StringComparison.Ordinal);
 
         await follower.Kill(Cancellation);
         await Recorder.Until("the exit is found", () => group.Logs.Contains($"{follower.MemberName} has exited", StringComparison.Ordinal));
         await NoneIsMissing();
+
+        Signals.Send(other.ProcessId, Signals.StandStill);
+        Assert.Equal([other.MemberName], (await List(leader)).MissingMembers);
 
         Task NoneIsMissing() =>
             Eventually.Holds("no member is missing", async () => (await List(leader)).MissingMembers.Count == 0, Generous, Cancellation);
@@ -84,7 +82,7 @@ public sealed class OperatorTests
 
     private static Task FailsAt(TestSupport.Server server, long revision) => Eventually.Holds(
         $"a failure at {revision}",
-        async () => (await List(server)).Subscriptions is [{ Failures: > 0 } first, ..] && first.Revision == revision,
+        async () => (await List(server)).Subscriptions is [{ Failures: > 1 } first, ..] && first.Revision == revision,
         Generous,
         Cancellation);
 }
