@@ -34,7 +34,8 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
             using var snapshot = SnapshotFile.Open(File);
             using var store = new RocksStore(StoreOptions(directory));
             var loading = progress.Begin("loading", snapshot.SizeBytes);
-            var restored = SnapshotLoad.RunWhileVerifying(snapshot, store, BumpRevision, AuthDisabled, loading, verifying, cancellationToken);
+            var restored = SnapshotLoad.RunWhileVerifying(
+                snapshot, store, BumpRevision, AuthDisabled, loading, verifying, cancellationToken);
             Found(Founder, directory, store);
             return restored;
         }

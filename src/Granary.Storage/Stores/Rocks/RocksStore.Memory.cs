@@ -13,7 +13,7 @@ public sealed partial class RocksStore
     private long _writtenAtFit;
     private long _writtenAtEarlyFlush;
 
-    /// <summary>Fits the memtables to the data and the load, and lets the caches grow beyond their configured sizes or shrink back.</summary>
+    /// <summary>Fits the memtables to the data and the load, and lets the caches grow or shrink back.</summary>
     /// <param name="liveBytes">The size of the current keys and values.</param>
     /// <param name="maxExtraBytes">The limit on the growth of both caches together.</param>
     /// <returns>Whether <see cref="WarmCache"/> is due.</returns>
