@@ -3,7 +3,9 @@ using System.Net.Sockets;
 
 namespace Granary.Replication;
 
-/// <summary>Distinguishes a silo whose process has exited from one that is slow or paused, whose kernel still accepts connections.</summary>
+/// <summary>
+/// Distinguishes a silo whose process has exited from one that is slow or paused, whose kernel still accepts connections.
+/// </summary>
 public static class SiloPorts
 {
     public static async Task<bool> AcceptsConnection(IPEndPoint silo, TimeSpan timeout) =>

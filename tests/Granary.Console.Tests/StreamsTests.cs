@@ -20,7 +20,6 @@ public sealed class StreamsTests(Browser browser) : ConsoleTest(browser)
         var row = rows.Filter(new LocatorFilterOptions { HasText = "journal/<b>" });
         await Button(row, "Skip revision").WaitForAsync();
         await Assertions.Expect(row).ToContainTextAsync("The test makes this handler fail.");
-        await page.ScreenshotAsync(new() { Path = "/tmp/w/streams.png" });
 
         await page.GetByLabel("Subscriber starts with").FillAsync("journal/<");
         await Assertions.Expect(rows).ToHaveCountAsync(2);

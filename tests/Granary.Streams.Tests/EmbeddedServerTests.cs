@@ -51,7 +51,8 @@ public sealed class EmbeddedServerTests
         Assert.All(handlers, static span => Assert.Equal("stream delivery scripted", span!.DisplayName));
         Assert.Equal(
             ["scripted/explicit prefix \"jobs/\"", "scripted/implicit key \"jobs/implicit\""],
-            handlers.Select(static span => $"{span!.GetTagItem("granary.subscriber")} {span.GetTagItem("granary.stream")}").Distinct().Order());
+            handlers.Select(static span => $"{span!.GetTagItem("granary.subscriber")} {span.GetTagItem("granary.stream")}").Distinct()
+                .Order());
         Assert.Equal([1, 1, 2], handlers.Select(static span => (int)span!.GetTagItem("granary.delivery.attempt")!).Order());
         Assert.Equal(2, started.Count(span => span.OperationName == "delivery wait" && span.ParentSpanId == commit.SpanId));
     }

@@ -32,7 +32,8 @@ internal sealed partial class ExitedSilos(
     {
         await foreach (var endpoint in _closed.Reader.ReadAllAsync(stoppingToken))
         {
-            if (membership.CurrentSnapshot.Members.Keys.FirstOrDefault(silo => silo.Endpoint.Equals(endpoint) && IsActive(silo)) is { } silo)
+            var silo = membership.CurrentSnapshot.Members.Keys.FirstOrDefault(one => one.Endpoint.Equals(endpoint) && IsActive(one));
+            if (silo is not null)
             {
                 // The table fails while the engine is unavailable, which the engine reports. Orleans' probes then find the silo.
                 await Watch(silo, stoppingToken).WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -12,7 +12,8 @@ internal static class ProcessComposition
     public static WebApplicationBuilder CreateBuilder(ServerContext server, PeerNetwork network, StoreHost store)
     {
         var options = server.Options;
-        var builder = ListenerComposition.CreateBuilder(options, server.Diagnostics.Meters, hasApplication: server.ConfigureSilo is not null);
+        var builder = ListenerComposition.CreateBuilder(
+            options, server.Diagnostics.Meters, hasApplication: server.ConfigureSilo is not null);
         var services = builder.Services;
         services.AddSingleton(options).AddSingleton(server.Restart).AddSingleton(store);
         services.AddSingleton<IHostedService>(new HostedStep(_ => store.StartBackup(), _ => store.StopBackup()));

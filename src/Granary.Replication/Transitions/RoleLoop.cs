@@ -217,7 +217,8 @@ public sealed partial class RoleLoop : IDisposable
         // A wait for a task would spin before it blocks.
         var signal = new Signal();
         var ended = Task.WhenAny(ends);
-        ended.ContinueWith(_ => signal.Notify(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        ended.ContinueWith(
+            _ => signal.Notify(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         while (!Array.Exists(ends, static end => end.IsCompleted))
         {
             if (log.IsLeading)

@@ -22,6 +22,7 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           top         Show size and load by prefix
           ranges      List, split and merge key ranges
           limit       Set quotas of prefixes and request rates of users
+          streams     Show the subscriptions of grains, or skip a failing revision
           snapshot    Restore or inspect a snapshot file
           backup      Restore, recover from, list or verify a continuous backup
           import      Copy the data of a running etcd

@@ -24,7 +24,8 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
 
     /// <summary>Makes a command run against one cluster through Granary's own service.</summary>
     public static Command WithAction(Command command, Func<ParseResult, IKeyspaceAdministration, CancellationToken, Task> run) =>
-        WithServer(command, (parsed, server, cancellationToken) => run(parsed, new KeyspaceAdministration(server.Calls), cancellationToken));
+        WithServer(
+            command, (parsed, server, cancellationToken) => run(parsed, new KeyspaceAdministration(server.Calls), cancellationToken));
 
     /// <summary>Makes a command run against the first reachable member of one cluster.</summary>
     public static Command WithServer(Command command, Func<ParseResult, RemoteServer, CancellationToken, Task> run)

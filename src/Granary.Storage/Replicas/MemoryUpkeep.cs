@@ -58,23 +58,30 @@ public sealed class MemoryUpkeep : IDisposable
                 continue;
             }
 
-            await TryRun(Fit, stopping).ConfigureAwait(false);
+            // A snapshot can occupy all threads for bulk scans, so only the warming runs there.
+            var needsWarming = false;
+            await TryRun(ScanThreads.Steps, () => needsWarming = Fit(), stopping).ConfigureAwait(false);
+            if (needsWarming)
+            {
+                await TryRun(ScanThreads.Bulk, () => _store.WarmCache(stopping), stopping).ConfigureAwait(false);
+            }
+
             quietIntervals = activity.IsCompleted ? 0 : quietIntervals + 1;
             if (quietIntervals == IntervalsUntilIdle)
             {
                 // A release that flushes is itself activity. The next one returns the memory of the RocksDB compactions that follow.
-                await TryRun(Release, stopping).ConfigureAwait(false);
+                await TryRun(ScanThreads.Steps, Release, stopping).ConfigureAwait(false);
                 await activity.WaitAsync(stopping).ConfigureAwait(false);
                 quietIntervals = 0;
             }
         }
     }
 
-    private static async Task TryRun(Action work, CancellationToken stopping)
+    private static async Task TryRun(ScanThreads threads, Action work, CancellationToken stopping)
     {
         try
         {
-            await ScanThreads.Bulk.Run(work, stopping).ConfigureAwait(false);
+            await threads.Run(work, stopping).ConfigureAwait(false);
         }
         catch (Exception exception) when (exception is IOException or RocksException or OutOfMemoryException)
         {
@@ -82,13 +89,7 @@ public sealed class MemoryUpkeep : IDisposable
         }
     }
 
-    private void Fit()
-    {
-        if (_store.FitMemory(_replica.Sizes.LiveBytes, _maxExtraBytes))
-        {
-            _store.WarmCache(_stopping.Token);
-        }
-    }
+    private bool Fit() => _store.FitMemory(_replica.Sizes.LiveBytes, _maxExtraBytes);
 
     private void Release()
     {

@@ -22,8 +22,8 @@ public sealed class DurableSubscriptionOptions
     public int? RetryLimit { get; set; }
 
     /// <summary>
-    /// Called in the grain's turn after each failure beyond <see cref="RetryLimit"/>, which requires it. If it returns true, the grain skips
-    /// the commit. If it returns false or throws, the commit is retried. It may be called again for a commit that was skipped.
+    /// Called in the grain's turn after each failure beyond <see cref="RetryLimit"/>, which requires it. If it returns true, the grain
+    /// skips the commit. If it returns false or throws, the commit is retried. It may be called again for a commit that was skipped.
     /// </summary>
     public Func<FailedCommit, Task<bool>>? OnRetryLimit { get; set; }
 

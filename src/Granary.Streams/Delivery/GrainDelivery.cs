@@ -108,7 +108,8 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
 
     // A gap can start within a large commit. It is not a part of that commit, and its error must reach the grain.
     private bool IsSkipped(StreamItem item) =>
-        Volatile.Read(ref _skipped) is { } skipped && skipped.Revision == item.Revision && (skipped.Commit is null) == (item.Commit is null);
+        Volatile.Read(ref _skipped) is { } skipped && skipped.Revision == item.Revision
+            && (skipped.Commit is null) == (item.Commit is null);
 
     /// <summary>Returns false if the next attempt must wait.</summary>
     private async ValueTask<bool> Attempt(StreamBatch batch, Action acknowledged, CancellationToken cancellationToken)

@@ -4,7 +4,9 @@ using Orleans.Runtime;
 
 namespace Granary.Streams.Subscribers;
 
-/// <summary>Creates the spans of one subscription. They are children of their first commit, so they are sampled whenever the write is.</summary>
+/// <summary>
+/// Creates the spans of one subscription. They are children of their first commit, so they are sampled whenever the write is.
+/// </summary>
 /// <param name="Grain">The subscriber, or the default value for a client.</param>
 internal readonly record struct DeliverySpans(GrainId Grain, StreamId Stream)
 {

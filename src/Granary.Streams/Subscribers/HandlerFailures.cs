@@ -6,7 +6,9 @@ using Orleans.Storage;
 
 namespace Granary.Streams.Subscribers;
 
-/// <summary>Applies the retry limit when a grain's handler throws. It runs in the grain's turn, so no other failure can cause a skip.</summary>
+/// <summary>
+/// Applies the retry limit when a grain's handler throws. It runs in the grain's turn, so no other failure can cause a skip.
+/// </summary>
 internal sealed partial class HandlerFailures(
     IOptions<DurableSubscriptionOptions> options, SubscriptionMetrics metrics, ILogger<HandlerFailures> logger)
 {

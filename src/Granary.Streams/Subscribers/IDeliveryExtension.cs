@@ -25,7 +25,9 @@ internal sealed record DeliveryResult([property: Id(0)] bool IsAcknowledged, [pr
     [Id(2)]
     public int Completed { get; init; }
 
-    /// <summary>What the handler has thrown for the item after those, or null. It is text, because not every exception serializes.</summary>
+    /// <summary>
+    /// What the handler has thrown for the item after those, or null. It is text, because not every exception serializes.
+    /// </summary>
     [Id(3)]
     public string? Error { get; init; }
 }

@@ -11,7 +11,11 @@ internal static class StreamsCommand
     {
         var quick = new Option<bool>("--quick") { Description = "Run one short round without a warm-up." };
         var failover = new Option<bool>("--failover") { Description = "Measure instead how long deliveries pause when a member fails." };
-        var engine = new Option<ClusterEngine>("--engine") { Description = "The engine for --failover.", DefaultValueFactory = _ => ClusterEngine.Raft };
+        var engine = new Option<ClusterEngine>("--engine")
+        {
+            Description = "The engine for --failover.",
+            DefaultValueFactory = _ => ClusterEngine.Raft,
+        };
         var command = new Command("streams", "Measure the latency, the fan-out and the idle cost of Orleans streams.")
         {
             quick, failover, engine,

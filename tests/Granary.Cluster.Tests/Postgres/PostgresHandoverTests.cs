@@ -77,7 +77,9 @@ public sealed class PostgresHandoverTests : PostgresTest
         var last = await Task.WhenAll(writers);
         for (var writer = 0; writer < last.Length; writer++)
         {
-            Assert.Equal(last[writer].ToString(CultureInfo.InvariantCulture), (await Get(servers[writer % servers.Length], $"w{writer}"))!.Value.ToStringUtf8());
+            Assert.Equal(
+                last[writer].ToString(CultureInfo.InvariantCulture),
+                (await Get(servers[writer % servers.Length], $"w{writer}"))!.Value.ToStringUtf8());
         }
 
         // Retries each number on any server until it is acknowledged. Any error that is not retryable fails the test.

@@ -31,26 +31,33 @@ public sealed class CommitLogAuthTests : CommitLogTest
     {
         var log = Open(new FaultyFiles((_, _) => false));
         var changes = Enumerable.Range(0, 50).Select(i => log.ChangeAuth(
-            auth => AuthRules.Evaluate(auth, Caller.Anonymous, new AuthUserAddRequest { Name = $"u{i % 40}" }, ByteString.CopyFromUtf8("hash")))).ToList();
+            auth =>
+                AuthRules.Evaluate(
+                    auth, Caller.Anonymous, new AuthUserAddRequest { Name = $"u{i % 40}" }, ByteString.CopyFromUtf8("hash")))).ToList();
         foreach (var (change, i) in changes.Select((change, i) => (change, i)))
         {
             var error = (await Record.ExceptionAsync(() => change) as EtcdException)?.Error;
             Assert.Equal(i < 40 ? null : EtcdError.UserExists, error);
         }
 
-        await log.ChangeAuth(auth => AuthRules.Evaluate(auth, Caller.Anonymous, new AuthUserDeleteRequest { Name = "u7" }, ByteString.Empty));
+        await log.ChangeAuth(
+            auth => AuthRules.Evaluate(auth, Caller.Anonymous, new AuthUserDeleteRequest { Name = "u7" }, ByteString.Empty));
         await log.ChangeAuth(auth => AuthRules.Evaluate(auth, Caller.Anonymous, new AuthDisableRequest(), ByteString.Empty));
         Assert.Equal((42UL, 39), (Replica.State.Auth.Revision, Replica.State.Auth.Users.Count));
         log.Dispose();
 
         using var again = new Replica(Store);
         Assert.Equal(Replica.State.Auth.Revision, again.State.Auth.Revision);
-        Assert.Equal(Replica.State.Auth.Users.OrderBy(user => user.Key, StringComparer.Ordinal), again.State.Auth.Users.OrderBy(user => user.Key, StringComparer.Ordinal));
+        Assert.Equal(
+            Replica.State.Auth.Users.OrderBy(user => user.Key, StringComparer.Ordinal),
+            again.State.Auth.Users.OrderBy(user => user.Key, StringComparer.Ordinal));
         using var replayed = new Replica(new MemoryStore());
         using var records = SegmentLog.Open(
             Options, 0, (index, record) => replayed.Apply(index, LogRecord.Decode(record)), NullLogger.Instance);
         replayed.Publish();
-        Assert.Equal(Replica.State.Auth.Users.OrderBy(user => user.Key, StringComparer.Ordinal), replayed.State.Auth.Users.OrderBy(user => user.Key, StringComparer.Ordinal));
+        Assert.Equal(
+            Replica.State.Auth.Users.OrderBy(user => user.Key, StringComparer.Ordinal),
+            replayed.State.Auth.Users.OrderBy(user => user.Key, StringComparer.Ordinal));
     }
 
     [Fact]
@@ -69,7 +76,9 @@ public sealed class CommitLogAuthTests : CommitLogTest
 
         Assert.Equal(EtcdError.UserEmpty, (await Assert.ThrowsAsync<EtcdException>(() => log.Compact(2, Caller.Anonymous))).Error);
         Assert.Equal(EtcdError.PermissionDenied, (await Assert.ThrowsAsync<EtcdException>(() => log.Compact(2, Caller.Of("ann")))).Error);
-        Assert.Equal(EtcdError.PermissionDenied, (await Assert.ThrowsAsync<EtcdException>(() => log.Administer(new PeerUrlsRecord([]), Caller.Of("ann")))).Error);
+        Assert.Equal(
+            EtcdError.PermissionDenied,
+            (await Assert.ThrowsAsync<EtcdException>(() => log.Administer(new PeerUrlsRecord([]), Caller.Of("ann")))).Error);
         Assert.Equal(-1, Replica.State.CompactedRevision);
         await log.Compact(2, Caller.Of("root"));
         Assert.Equal(2, Replica.State.CompactedRevision);

@@ -24,7 +24,8 @@ public sealed class CommitLogDiskTests : CommitLogTest
         using var log = Open(new FaultyFiles((call, _) => _failing && call == FileCall.Flush));
         await log.Append(Puts(2));
         _failing = true;
-        var errors = await Task.WhenAll(Enumerable.Range(0, 10).Select(i => Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1, prefix: $"{i}/")))));
+        var errors = await Task.WhenAll(
+            Enumerable.Range(0, 10).Select(i => Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1, prefix: $"{i}/")))));
 
         // The first group may have reached the disk, so its outcome is unknown; later batches were never written.
         Assert.Contains(errors, error => error.OutcomeUnknown && error.Error == EtcdError.Timeout);
@@ -100,7 +101,8 @@ public sealed class CommitLogDiskTests : CommitLogTest
         Assert.True((await Assert.ThrowsAsync<EtcdException>(() => durable)).OutcomeUnknown);
 
         using var again = new Replica(new MemoryStore());
-        using var records = SegmentLog.Open(Options, 0, (index, record) => again.Apply(index, LogRecord.Decode(record)), NullLogger.Instance);
+        using var records = SegmentLog.Open(
+            Options, 0, (index, record) => again.Apply(index, LogRecord.Decode(record)), NullLogger.Instance);
         again.Publish();
         Assert.Equal(3, again.State.Revision);
     }

@@ -34,7 +34,8 @@ public abstract class CommitLogTest : IDisposable
 
     private DiskCapacity Capacity => Replica.State.Revision >= FullFrom ? DiskCapacity.Compactions : Disk;
 
-    private protected SegmentLogOptions Options => new() { Directory = LogDirectory.Path, SegmentBytes = 16 << 10, MaxRecordBytes = 8 << 10 };
+    private protected SegmentLogOptions Options =>
+        new() { Directory = LogDirectory.Path, SegmentBytes = 16 << 10, MaxRecordBytes = 8 << 10 };
 
     public void Dispose()
     {
@@ -49,7 +50,11 @@ public abstract class CommitLogTest : IDisposable
         var records = SegmentLog.Open(Options, Replica.State.AppliedIndex, (_, _) => { }, NullLogger.Instance, files);
         try
         {
-            return CommitLog.Open(records, Replica, new CommitLogOptions { InitialRanges = RangeMap.SplitAt([]), Capacity = () => Capacity }, NullLogger.Instance);
+            return CommitLog.Open(
+                records,
+                Replica,
+                new CommitLogOptions { InitialRanges = RangeMap.SplitAt([]), Capacity = () => Capacity },
+                NullLogger.Instance);
         }
         catch
         {
@@ -65,7 +70,8 @@ public abstract class CommitLogTest : IDisposable
         var evaluation = new BatchEvaluation(view);
         for (var i = 0; i < count; i++)
         {
-            evaluation.Put(new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i}"), Value = ByteString.CopyFrom(new byte[valueBytes]) });
+            evaluation.Put(
+                new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i}"), Value = ByteString.CopyFrom(new byte[valueBytes]) });
         }
 
         return new CommitBatch(
@@ -77,7 +83,8 @@ public abstract class CommitLogTest : IDisposable
     {
         using var view = Replica.View();
         var evaluation = new BatchEvaluation(view, listedDeletions: 0);
-        evaluation.DeleteRange(new DeleteRangeRequest { Key = KeyRange.All.Start, RangeEnd = KeyRange.All.End }, TestContext.Current.CancellationToken);
+        evaluation.DeleteRange(
+            new DeleteRangeRequest { Key = KeyRange.All.Start, RangeEnd = KeyRange.All.End }, TestContext.Current.CancellationToken);
         return new CommitBatch(
             evaluation, new RecordIndex(view.State.AppliedIndex), new TermNumber(Replica.State.Term), [new RangeId(1)], []);
     }

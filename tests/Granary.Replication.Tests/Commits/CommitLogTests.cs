@@ -40,7 +40,11 @@ public sealed class CommitLogTests : CommitLogTest
     public async Task A_record_is_rejected_until_the_cluster_version_allows_it()
     {
         var version = 0;
-        using var log = CommitLog.Open(new MemoryRecordLog(), Replica, new CommitLogOptions { ClusterVersion = () => Volatile.Read(ref version) }, NullLogger.Instance);
+        using var log = CommitLog.Open(
+            new MemoryRecordLog(),
+            Replica,
+            new CommitLogOptions { ClusterVersion = () => Volatile.Read(ref version) },
+            NullLogger.Instance);
         Assert.Equal(EtcdError.NotCapable, (await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1)))).Error);
         Assert.Equal(1, Replica.State.Revision);
 
@@ -53,7 +57,11 @@ public sealed class CommitLogTests : CommitLogTest
     public async Task Range_changes_and_limits_need_cluster_version_2_and_move_the_store_to_format_6()
     {
         var version = 1;
-        using var log = CommitLog.Open(new MemoryRecordLog(), Replica, new CommitLogOptions { ClusterVersion = () => Volatile.Read(ref version) }, NullLogger.Instance);
+        using var log = CommitLog.Open(
+            new MemoryRecordLog(),
+            Replica,
+            new CommitLogOptions { ClusterVersion = () => Volatile.Read(ref version) },
+            NullLogger.Instance);
         LogRecord[] records =
         [
             new RangeChangeRecord(new RangeChange(ByteString.CopyFromUtf8("m"), IsSplit: true, IsAutomatic: true)),
@@ -74,7 +82,8 @@ public sealed class CommitLogTests : CommitLogTest
     public async Task A_durable_record_is_published_exactly_when_it_is_visible_locally()
     {
         var records = new PublishedRecords(Replica);
-        using var log = CommitLog.Open(records, Replica, new CommitLogOptions { InitialRanges = RangeMap.SplitAt([]) }, NullLogger.Instance);
+        using var log = CommitLog.Open(
+            records, Replica, new CommitLogOptions { InitialRanges = RangeMap.SplitAt([]) }, NullLogger.Instance);
         Assert.Equal((1, 1), (records.Durable, records.PublishedIndex));
         await log.Append(Puts(1));
         Assert.Equal((2, 2), (records.Durable, records.PublishedIndex));

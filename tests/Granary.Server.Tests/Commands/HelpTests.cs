@@ -83,6 +83,7 @@ public sealed class HelpTests
         string[][] commands =
         [
             [], ["serve"], ["status"], ["top"], ["ranges", "list"], ["ranges", "split"], ["ranges", "merge"], ["limit", "set"], ["limit", "list"], ["limit", "remove"],
+            ["streams"], ["streams", "skip"],
             ["snapshot", "restore"], ["snapshot", "status"], ["backup", "restore"], ["backup", "recover"], ["backup", "changes"], ["backup", "list"], ["backup", "verify"],
             ["import"], ["check"], ["whoami"], ["completion"],
         ];

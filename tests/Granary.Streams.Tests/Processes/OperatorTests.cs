@@ -35,7 +35,8 @@ public sealed class OperatorTests
 
         await FailsAt(plain, next);
         await Recorder.Until("the skip is audited", () => File.ReadAllLines(audit).Any(line =>
-            line.Contains("SubscriptionSkip", StringComparison.Ordinal) && line.Contains($"\"revision\":{poison}", StringComparison.Ordinal)));
+            line.Contains("SubscriptionSkip", StringComparison.Ordinal)
+                && line.Contains($"\"revision\":{poison}", StringComparison.Ordinal)));
         var metrics = await PlainHttp.Get($"{embedded.Address}/metrics", Cancellation);
         foreach (var name in (string[])["failing", "failures_total", "skipped_total", "lag_revisions", "lag_seconds"])
         {
@@ -49,7 +50,8 @@ public sealed class OperatorTests
         }
 
         Assert.Contains("permission denied", (await Streams("--user=ann:a")).Error, StringComparison.Ordinal);
-        Assert.Contains("permission denied", (await Streams("skip", Subscriber, $"{next}", "--user=ann:a")).Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "permission denied", (await Streams("skip", Subscriber, $"{next}", "--user=ann:a")).Error, StringComparison.Ordinal);
 
         Task<Tool> Streams(params string[] words) => Tool.Granary(Cancellation, ["streams", .. words, $"--endpoints={plain.Endpoint}"]);
     }
