@@ -13,7 +13,7 @@ public sealed class RevisionAgesTests
         var ages = new RevisionAges(time);
         for (var revision = 0; revision < Seconds; revision += 5)
         {
-            ages.Sample(revision);
+            ages.Record(revision);
             time.Advance(TimeSpan.FromSeconds(5));
         }
 

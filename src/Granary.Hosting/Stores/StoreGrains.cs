@@ -3,6 +3,7 @@ using Granary.Grains.Identity;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
 using Granary.Grains.Replication;
+using Granary.Grains.Subscriptions;
 using Granary.Grains.Watches;
 using Orleans.Metadata;
 
@@ -20,6 +21,7 @@ internal static class StoreGrains
         Add<ReplicaGrain>(silo, store);
         Add<ReplicationGrain>(silo, store);
         Add<SessionGrain>(silo, store);
+        Add<SubscriptionAdminGrain>(silo, store);
         Add<WatchHubGrain>(silo, store);
     }
 

@@ -47,7 +47,7 @@ internal sealed partial class DeliveryAgent(
     public SubscriptionReport Report()
     {
         var revision = services.Replica.State.Revision;
-        _ages.Sample(revision);
+        _ages.Record(revision);
         lock (_gate)
         {
             return new SubscriptionReport(_table.ListStates(), revision, _ages);
@@ -203,7 +203,7 @@ internal sealed partial class DeliveryAgent(
         using var timer = new PeriodicTimer(services.Options.Value.CheckpointInterval);
         for (var tick = 1L; await timer.WaitForNextTickAsync(cancellationToken); tick++)
         {
-            _ages.Sample(services.Replica.State.Revision);
+            _ages.Record(services.Replica.State.Revision);
             await WriteCheckpoints(includeIdle: tick % IdleIntervals == 0, cancellationToken);
         }
     }

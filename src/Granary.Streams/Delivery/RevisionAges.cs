@@ -13,7 +13,7 @@ internal sealed class RevisionAges(TimeProvider time)
     public int Count => _samples.Count;
 
     /// <summary>Records the store's current revision.</summary>
-    public void Sample(long revision)
+    public void Record(long revision)
     {
         lock (_gate)
         {
