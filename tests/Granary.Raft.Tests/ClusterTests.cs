@@ -124,7 +124,7 @@ public sealed class ClusterTests
         {
             Times = new() { ElectionTimeout = TimeSpan.FromMinutes(10), HeartbeatInterval = TimeSpan.FromMilliseconds(500) },
         };
-        await cluster.StartAll();
+        await cluster.StartAllAndElect(1);
         var leader = await cluster.Converge();
         var (slow, requests) = ((leader.Id % 3) + 1, 0);
         var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -69,7 +69,7 @@ public sealed class PipelineTests
             IsPipelined = true,
             Times = new() { ElectionTimeout = TimeSpan.FromMinutes(10), HeartbeatInterval = TimeSpan.FromMilliseconds(500) },
         };
-        await cluster.StartAll();
+        await cluster.StartAllAndElect(1);
         var (slow, requests) = (((await cluster.Converge()).Id % 3) + 1, 0);
         var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         cluster.Network.BeforeDelivery = (to, request) =>

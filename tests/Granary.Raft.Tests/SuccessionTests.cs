@@ -19,7 +19,7 @@ public sealed class SuccessionTests
         {
             Times = new() { ElectionTimeout = TimeSpan.FromMinutes(10), HeartbeatInterval = TimeSpan.FromMilliseconds(20) },
         };
-        await cluster.StartAll();
+        await cluster.StartAllAndElect(1);
         var leader = await cluster.Converge();
         var term = leader.Log.Term;
         await cluster.Crash(leader.Id);
@@ -70,7 +70,9 @@ public sealed class SuccessionTests
                 pinged[to] = true;
             }
 
-            return request.From == 1 ? throw new IOException("The connection was refused.") : Task.CompletedTask;
+            // Member 3 must not depose the first leader.
+            var isRefused = request is { From: 1 } or RaftRequest.PreVote { From: 3 };
+            return isRefused ? throw new IOException("The connection was refused.") : Task.CompletedTask;
         };
         await cluster.Start(1);
         await cluster.Until("the first founder has failed to reach both others", () => pinged.Count == 2);
