@@ -35,12 +35,6 @@ internal sealed unsafe class BlobReader(RocksStore store, RocksView view, byte[]
             throw new ColdReadException();
         }
 
-        if (ReadScope.Mode == ReadMode.Scan)
-        {
-            // A put passes through several threads. Each would otherwise wait for a CPU until a scan's time slice ends.
-            Thread.Yield();
-        }
-
         ReadBatch(UncachedKeysFrom(key));
         return TryTakeFromBatch(key) ? _current.Written : throw new InvalidDataException("The store has no value for a key that it lists.");
     }
