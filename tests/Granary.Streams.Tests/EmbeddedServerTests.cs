@@ -62,8 +62,8 @@ public sealed class EmbeddedServerTests
     {
         var script = new Script();
         script.OnRun = grain => SiloTest.StreamOf(grain, "").SubscribeAsync(script.Recorder);
-        using var warnings = new WarningLog();
-        using var loggers = new LoggerFactory([warnings]);
+        using var warnings = new RecordedLog();
+        using var loggers = new LoggerFactory([warnings], new LoggerFilterOptions { MinLevel = LogLevel.Warning });
         await using var host = await Start(silo => silo
             .AddGranaryClient().AddGranaryDurableSubscriptions().AddGranaryGrainStorage("PubSubStore")
             .Services.AddSingleton<Func<string, Script>>(_ => script).AddSingleton(loggers.CreateLogger<SubscriberChecks>()));
@@ -79,7 +79,8 @@ public sealed class EmbeddedServerTests
 
         await script.Recorder.IsCalled(2);
         Assert.All(script.Recorder.Entries, static key => Assert.Contains("/s/scripted/", key, StringComparison.Ordinal));
-        Assert.Contains("/s/scripted/g/state", Assert.Single(warnings.With("triggers itself forever")), StringComparison.Ordinal);
+        var warning = Assert.Single(warnings.Messages, static text => text.Contains("triggers itself forever", StringComparison.Ordinal));
+        Assert.Contains("/s/scripted/g/state", warning, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -47,7 +47,7 @@ public sealed class ImplicitSubscriptionTests : SiloTest
         await ScriptOf("-1").Recorder.Receives("numbers/-1/a");
         await ScriptOf("7").Recorder.Receives("numbers/007/a");
         await Checkpointed(Store.Put("other"), lagging: 0, explicitPartitions: 0);
-        Assert.Single(Warnings.With("Ignoring the prefix \"numbers/seven/\""));
+        Assert.Equal(1, Warnings.CountOf("Ignoring the prefix \"numbers/seven/\""));
     }
 
     [Fact]

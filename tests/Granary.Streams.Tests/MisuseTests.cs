@@ -27,6 +27,6 @@ public sealed class MisuseTests : SiloTest
         await observing.Subscribe(from: null);
         Store.Put("a/1");
         await ScriptOf("w").Recorder.Receives("a/1");
-        Assert.Single(Warnings.With("GetGranaryStream"));
+        Assert.Equal(1, Warnings.CountOf("GetGranaryStream"));
     }
 }

@@ -4,6 +4,7 @@ using Granary.Grains.Hosting;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Granary.Streams.Tests.Processes;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
@@ -21,7 +22,7 @@ public abstract class SiloTest : IAsyncDisposable
 
     internal TestStore Store { get; } = new(replicas: 3);
 
-    internal WarningLog Warnings { get; } = new();
+    internal RecordedLog Warnings { get; } = new();
 
     internal InProcessTestCluster Cluster => _cluster!;
 
@@ -50,7 +51,7 @@ public abstract class SiloTest : IAsyncDisposable
     {
         var builder = new InProcessTestClusterBuilder(silos);
         builder.Options.ConfigureFileLogging = false;
-        builder.ConfigureHost(host => host.Logging.ClearProviders().AddProvider(Warnings));
+        builder.ConfigureHost(host => host.Logging.ClearProviders().AddProvider(Warnings).AddFilter<RecordedLog>(null, LogLevel.Warning));
         builder.ConfigureClient(static client => client.AddGranaryStreams());
         builder.ConfigureSilo((_, silo) =>
         {
