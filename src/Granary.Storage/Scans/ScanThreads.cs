@@ -1,3 +1,5 @@
+using Granary.Platform;
+
 namespace Granary.Storage.Scans;
 
 /// <summary>
@@ -7,8 +9,8 @@ namespace Granary.Storage.Scans;
 /// <remarks>
 /// <para>A scan must not wait for another scan. The queue has no limit of its own: each entry belongs to a caller that awaits it.</para>
 /// <para>
-/// The threads have normal priority. A scan takes locks that writes need, and a garbage collection waits for it. On Linux, a worker of the
-/// thread pool would also inherit the lower priority if a scan's completion started it, and could not raise it again.
+/// Long scans get long time slices, so that a write preempts them, but keep normal priority. A scan takes locks that writes need, and a
+/// worker of the thread pool would inherit a lower priority if a scan's completion started it.
 /// </para>
 /// </remarks>
 public sealed class ScanThreads : TaskScheduler
@@ -82,6 +84,12 @@ public sealed class ScanThreads : TaskScheduler
 
     private void Work()
     {
+        // Watchers wait for the short steps.
+        if (this != Steps)
+        {
+            ThreadSlices.Lengthen();
+        }
+
         using var scope = new ReadScope(_mode);
         while (TryRunNext())
         {
