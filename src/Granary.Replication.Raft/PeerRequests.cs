@@ -20,7 +20,8 @@ internal sealed class PeerRequests(
     ClusterStateClient state,
     ReplicaSender sender,
     LogAdmission admission,
-    Func<MemberStatus> status)
+    PeerPort port,
+    Func<ulong, MemberStatus> status)
 {
     /// <returns>Null for a request that has no response.</returns>
     public async Task<PeerResponse?> Handle(ulong from, PeerRequest request, CancellationToken stopping)
@@ -44,7 +45,9 @@ internal sealed class PeerRequests(
         {
             // A request of a newer release also has no known body, and gets an empty response.
             PeerRequest.BodyOneofCase.None => request.Publication is null ? new PeerResponse() : null,
-            PeerRequest.BodyOneofCase.Status => new PeerResponse { Status = status() },
+            PeerRequest.BodyOneofCase.Status => new PeerResponse { Status = status(from) },
+            PeerRequest.BodyOneofCase.Host => new PeerResponse { Host = port.Hosting?.Report(request.Host) },
+            PeerRequest.BodyOneofCase.TakeOver => Yield(from),
             PeerRequest.BodyOneofCase.ReadState or PeerRequest.BodyOneofCase.SwapState =>
                 new PeerResponse { State = await raftLeader.Handle(request).WaitAsync(stopping) },
             PeerRequest.BodyOneofCase.Discover => new PeerResponse { State = await state.Discover() },
@@ -53,6 +56,12 @@ internal sealed class PeerRequests(
         };
         response?.WitnessLog = admission.WitnessLog;
         return response;
+    }
+
+    private PeerResponse Yield(ulong voter)
+    {
+        raftLeader.Yield(voter);
+        return new PeerResponse();
     }
 
     private async Task<PeerResponse> Handle(RaftRequest request, CancellationToken stopping)

@@ -52,6 +52,8 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     /// <summary>Whether the cluster has accepted this member, and its log currently matches the leader's.</summary>
     public bool IsJoined => IsInTouch && (_member.Log.Voters.Ids.Contains(MemberId) || _member.Self is { IsLearner: true });
 
+    internal RaftMember Member => _member;
+
     /// <summary>Starts the member's Raft node. At the first start, that founds or joins a cluster.</summary>
     /// <param name="options">The member's settings.</param>
     /// <param name="port">The server's peer port.</param>
@@ -63,7 +65,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         RaftEngineOptions options, PeerPort port, IStore? store, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
         var logger = loggers.CreateLogger<RaftEngine>();
-        if (!options.Directory.Exists)
+        if (!options.Directory.Exists && options.Host is null)
         {
             await Bootstrap.Begin(options, store, logger, cancellationToken);
         }
@@ -78,7 +80,11 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
                 await Bootstrap.ForceNewCluster(options, identity, log, logger);
             }
 
-            port.Open();
+            if (options.Host is null)
+            {
+                port.Open();
+            }
+
             member = new RaftMember(options, identity, log, port, logger);
         }
         catch

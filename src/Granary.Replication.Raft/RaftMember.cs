@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Consensus;
@@ -17,6 +18,10 @@ internal sealed class RaftMember : IAsyncDisposable
 {
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(1);
 
+    // The default store's probes cover the hosts, and the catalog notifies a replica of its removal.
+    private static readonly TimeSpan NamedProbeInterval = TimeSpan.FromSeconds(20);
+
+    private readonly ConcurrentDictionary<ulong, LastSeen> _probedBy = new();
     private readonly PeerGate _gate;
     private readonly RaftOptions _raft;
     private readonly NetworkTransport _transport;
@@ -29,7 +34,7 @@ internal sealed class RaftMember : IAsyncDisposable
     private RaftNode? _node;
     private volatile string _silo = "";
 
-    /// <summary>Takes an open log and an open port, and closes both at its end.</summary>
+    /// <summary>Takes an open log and an open port. At its end it closes the log, and for the default store also the port.</summary>
     public RaftMember(RaftEngineOptions options, Identity identity, RaftLog log, PeerPort port, ILogger logger)
     {
         Options = options;
@@ -54,7 +59,7 @@ internal sealed class RaftMember : IAsyncDisposable
         var states = new ClusterStateServer(_raft, log, View);
         _handover = new LeaderHandover(_raft, log, View, Client, states, logger);
         var alignment = new VoterAlignment(_raft, log, View, states, _handover, logger);
-        RaftLeader = new RaftLeader(_raft, log, View, Published, states, _handover, alignment, NewFeeds);
+        RaftLeader = new RaftLeader(_raft, log, View, Published, states, _handover, alignment, NewFeeds) { Host = options.Host };
         State = new ClusterStateClient(_raft, RaftLeader, Client, View, Contact, Lifetime);
         _sender = new ReplicaSender(Stored);
         _trimmer = new LogTrimmer(options, log, Published, Stored, _sender);
@@ -82,6 +87,8 @@ internal sealed class RaftMember : IAsyncDisposable
     public RaftLog Log { get; }
 
     public PeerPort Port { get; }
+
+    public IPeerGate Gate => _gate;
 
     public PeerClient Client { get; }
 
@@ -119,10 +126,20 @@ internal sealed class RaftMember : IAsyncDisposable
         // The library logs each failed request, several times a second. The engine logs the changes that matter instead.
         var node = _node = await RaftNode.Start(Log, _raft, _transport, Fetcher, NullLogger.Instance, cancellationToken);
         var requests = new PeerRequests(
-            Identity.Cluster.ClusterId, Options.Times, Log, node, Published, Contact, RaftLeader, State, _sender, _admission, Status);
+            Identity.Cluster.ClusterId, Options.Times, Log, node, Published, Contact, RaftLeader, State, _sender, _admission, Port, Status);
         var leader = new LeaderFailureDetector(node, Contact, Client, _gate, Options.Times);
         var maxRequestBytes = MessageLimits.OfRequest(Options.Journal(Options.Directory.Path).MaxRecordBytes);
-        Port.Start(new PeerServer(_gate, maxRequestBytes, requests.Handle, leader.OnClosed, _logger).Serve);
+        var server = new PeerServer(_gate, maxRequestBytes, requests.Handle, leader.OnClosed, _logger);
+        if (Options.Host is null)
+        {
+            Port.Start(server);
+            _background.Add(Lifetime.Run(stopping => leader.ShowReachability(() => Log.Voters.Ids.Contains(Id), stopping)));
+        }
+        else
+        {
+            Port.Named.Add(Identity.Cluster.ClusterId, server, Lifetime.Ended);
+        }
+
         _background.AddRange(
         [
             Registered = Lifetime.Run(new MemberRegistration(Options, Identity, State, _logger).Run),
@@ -131,7 +148,6 @@ internal sealed class RaftMember : IAsyncDisposable
             Lifetime.Run(Probe),
             Lifetime.Run(leader.ReplaceIfExited),
             Lifetime.Run(leader.ReplaceIfSilent),
-            Lifetime.Run(stopping => leader.ShowReachability(() => Log.Voters.Ids.Contains(Id), stopping)),
             Lifetime.Run(new SlowDiskTransfer(_raft, Log, View, RaftLeader, Client, _logger).Run),
             Lifetime.Run(async stopping => Lifetime.Fail((await Log.Failed.WaitAsync(stopping)).Message)),
         ]);
@@ -146,6 +162,10 @@ internal sealed class RaftMember : IAsyncDisposable
         Published.Spans = replica.Feed.Spans;
         return records;
     }
+
+    /// <summary>Whether another member's probes arrive. Each of its rounds may wait an election timeout for a third member.</summary>
+    public bool IsProbedBy(ulong member) =>
+        _probedBy.TryGetValue(member, out var probed) && probed.IsWithin((2 * ProbeInterval) + Options.Times.ElectionTimeout);
 
     public async ValueTask DisposeAsync()
     {
@@ -163,7 +183,7 @@ internal sealed class RaftMember : IAsyncDisposable
 
         Lifetime.Dispose();
         await (_node?.DisposeAsync() ?? default);
-        await Port.Close();
+        await (Options.Host is null ? Port.Close() : Port.Named.Remove(Identity.Cluster.ClusterId));
         await Task.WhenAll([.. _background, Fetcher.Fetching]);
         _sender.Dispose();
         Client.Dispose();
@@ -175,8 +195,21 @@ internal sealed class RaftMember : IAsyncDisposable
     private MemberFeeds NewFeeds(RaftTerm term, CancellationToken termEnded) =>
         new(_raft, Log, View, Published, _transport, Lifetime, term, termEnded);
 
-    private MemberStatus Status() =>
-        new() { IsReady = RaftLeader.IsReady, Silo = Silo, FlushMicroseconds = (long)Log.Flushes.Median.TotalMicroseconds };
+    private MemberStatus Status(ulong caller)
+    {
+        if (View.Known.Find(caller) is not null)
+        {
+            _probedBy.GetOrAdd(caller, static _ => new LastSeen()).Mark();
+        }
+
+        return new MemberStatus
+        {
+            IsReady = RaftLeader.IsReady,
+            Silo = Silo,
+            FlushMicroseconds = (long)Log.Flushes.Median.TotalMicroseconds,
+            HasClients = Options.Host is { HasClients: true },
+        };
+    }
 
     // The stored timeout must cover every promise in force: a longer one is stored before the first promise, and a shorter one after the last long promise.
     private async Task StoreElectionTimeout(CancellationToken stopping)
@@ -193,7 +226,7 @@ internal sealed class RaftMember : IAsyncDisposable
     // Keeps a connection to each member ready for an election, and lets a removed member find out.
     private async Task Probe(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(ProbeInterval, CoarseClock.Instance);
+        using var timer = new PeriodicTimer(Options.Host is null ? ProbeInterval : NamedProbeInterval, CoarseClock.Instance);
         do
         {
             await Task.WhenAll(MemberFeeds.Receivers(Id, Log, View.Latest).Select(row => Client.StatusOf(row.Id, stopping)));

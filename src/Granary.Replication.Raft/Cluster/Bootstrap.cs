@@ -135,8 +135,17 @@ public static partial class Bootstrap
         state.Sequence = state.Sequence + ForcedSequenceJump;
         self.PeerUrls.Clear();
         self.PeerUrls.Add(options.PeerUrls);
+        foreach (var store in state.Stores)
+        {
+            store.TryForce(self.Id);
+        }
+
         await log.ForceSoleVoter(self.Id, EntryPayload.OfState(state));
-        LogForced(logger, others.Count);
+        if (options.Host is null)
+        {
+            LogForced(logger, others.Count);
+        }
+
         if (others.Count > 0)
         {
             var groups = log.Read(log.Base.Index + 1, log.LastIndex, long.MaxValue).Entries.Select(EntryPayload.GroupOf);

@@ -22,7 +22,7 @@ internal static class ClusterStates
 
     public static bool HasStarted(this MemberRow member) => member.DirectoryId != 0;
 
-    /// <summary>Removes a member for good, and declares its silos dead.</summary>
+    /// <summary>Removes a member for good, with its silos and its replicas of named stores.</summary>
     public static void RemoveMember(this ClusterState state, ulong id)
     {
         if (state.Find(id) is { } member)
@@ -31,6 +31,10 @@ internal static class ClusterStates
             state.Removed.Add(id);
             state.RetireSilos(silo => silo.MemberId == id);
             state.RaiseVersion();
+            foreach (var replica in state.Stores.SelectMany(static store => store.Replicas).Where(replica => replica.Host == id))
+            {
+                replica.Phase = ReplicaPhase.Leaving;
+            }
         }
     }
 

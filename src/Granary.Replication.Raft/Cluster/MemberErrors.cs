@@ -3,9 +3,10 @@ namespace Granary.Replication.Raft.Cluster;
 /// <summary>The messages for a process that the cluster does not accept. Each names the way back.</summary>
 internal static class MemberErrors
 {
-    public static string Removed(RaftEngineOptions options, ulong id) =>
-        $"the member {id:x} has been permanently removed from the cluster. To rejoin, " +
-        (options.IsReadReplica ? "start with an empty data directory" : $"run {Rejoin(options)}");
+    public static string Removed(RaftEngineOptions options, ulong id) => options.Host is not null
+        ? $"the replica {id:x} has been removed from its store"
+        : $"the member {id:x} has been permanently removed from the cluster. To rejoin, " +
+            (options.IsReadReplica ? "start with an empty data directory" : $"run {Rejoin(options)}");
 
     public static string DataLost(RaftEngineOptions options, ulong id) =>
         $"member {id:x} has already been bootstrapped with another data directory, and cannot return without the votes and the log in it. " +

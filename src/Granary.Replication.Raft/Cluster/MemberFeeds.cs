@@ -64,10 +64,13 @@ internal sealed class MemberFeeds(
         while (!termEnded.IsCancellationRequested && view.Known.Find(id) is not null)
         {
             var next = published.NextPublication;
+            var timeout = times.HeartbeatInterval;
             try
             {
                 if (log.Voters.Ids.Contains(id))
                 {
+                    // A voter's heartbeats come from the library's rounds.
+                    timeout = times.RequestTimeout;
                     if (term.IsActive(id))
                     {
                         await transport.Announce(id, times.ElectionTimeout, termEnded);
@@ -92,8 +95,7 @@ internal sealed class MemberFeeds(
                 next = Task.Delay(times.HeartbeatInterval, termEnded);
             }
 
-            await next.WaitAsync(times.HeartbeatInterval, CoarseClock.Instance, termEnded)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await next.WaitAsync(timeout, CoarseClock.Instance, termEnded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 }

@@ -36,6 +36,12 @@ internal sealed class MemberRegistration(RaftEngineOptions options, Identity ide
             ReadReplicas.Admit(next, id, options);
         }
 
+        // The catalog has chosen this replica. The leader gives it a vote once it has caught up.
+        if (options.Host is not null && next.Find(id) is null && !next.Removed.Contains(id))
+        {
+            next.Members.Add(new MemberRow { Id = id, PeerUrls = { options.PeerUrls } });
+        }
+
         var row = next.Find(id) ?? throw new EngineFailedException(MemberErrors.Removed(options, id));
         if (row.HasStarted() && row.DirectoryId != identity.DirectoryId)
         {
@@ -46,10 +52,11 @@ internal sealed class MemberRegistration(RaftEngineOptions options, Identity ide
         row.Name = options.Name;
         row.DirectoryId = identity.DirectoryId;
         row.IsWitness = identity.IsWitness;
-        row.MaxVersion = options.HoldsUpgrade ? next.HeldVersion() : ClusterVersion.Supported;
+        row.MaxVersion = options.Host?.Version ?? (options.HoldsUpgrade ? next.HeldVersion() : ClusterVersion.Supported);
         row.Release = options.Release;
         row.HostsOnlyStore = !options.FailsOverGrains;
         row.IsReadReplica = options.IsReadReplica;
+        row.Hosting = options.Hosting;
         next.RaiseVersion();
         next.RetireSilos(silo => silo.MemberId == id);
     }

@@ -21,6 +21,7 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
         ElectionTimeoutMilliseconds = (long)options.Times.ElectionTimeout.TotalMilliseconds,
         Refusal = refusal,
         NeedsNoLease = !options.Times.ReadsByLease,
+        IsOfNamedStore = options.Host is not null,
     };
 
     public TimeSpan ElectionTimeoutOf(ulong member) => _hellos.TryGetValue(member, out var hello)
@@ -29,7 +30,12 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
     public bool NeedsNoLease(ulong member) => _hellos.GetValueOrDefault(member) is { NeedsNoLease: true };
 
     /// <summary>The URLs to try for a member. Those that it has stated itself cover a member that this one's log does not have yet.</summary>
-    public IReadOnlyList<string> UrlsOf(ulong member) => [.. (view.Latest.Find(member)?.PeerUrls ?? []).Union(_hellos.GetValueOrDefault(member)?.PeerUrls ?? [])];
+    public IReadOnlyList<string> UrlsOf(ulong member)
+    {
+        var logged = view.Latest.Find(member)?.PeerUrls ?? [];
+        var stated = _hellos.GetValueOrDefault(member)?.PeerUrls ?? [];
+        return [.. (options.Host?.PeerUrlsOf(member) ?? []).Union(logged).Union(stated)];
+    }
 
     public Refusal Admit(Hello other)
     {
@@ -75,6 +81,7 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
             Refusal.OtherCluster =>
                 $"cluster ID mismatch: it is in cluster {other.ClusterId:x}, and this member in {identity.Cluster.ClusterId:x}. All founding members need the same " +
                 "--initial-cluster, --initial-cluster-token and restored snapshot; correct them, and remove the data directory of the wrong member",
+            Refusal.StoreNotOpen => "its replica of this store is not open",
             Refusal.Removed => "it reports that this member has been removed",
             _ => "it knows this member with another data directory",
         });

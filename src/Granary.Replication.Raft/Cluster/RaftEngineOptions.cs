@@ -2,6 +2,7 @@ using Granary.Log.Segments;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Log;
+using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 
 namespace Granary.Replication.Raft.Cluster;
@@ -64,4 +65,10 @@ public sealed record RaftEngineOptions
 
     /// <summary>On a witness, the size of its log at which the cluster rejects writes.</summary>
     public long WitnessLogBytes { get; init; } = 4 * DefaultLogBytes;
+
+    /// <summary>Set for a replica of a named store, whose directory must exist, and which shares the default store's port.</summary>
+    public IReplicaHost? Host { get; init; }
+
+    /// <summary>What a member of the default store publishes for the placement of named stores.</summary>
+    internal HostSettings? Hosting { get; init; }
 }

@@ -35,6 +35,9 @@ internal sealed class RaftLeader(
     /// <summary>When another voter last reached this one. A follower does so several times per election timeout.</summary>
     public LastSeen LastReached { get; } = new();
 
+    /// <summary>For a named store, reports which voters reach this one, in place of <see cref="LastReached"/>.</summary>
+    public IReplicaHost? Host { get; init; }
+
     public bool IsReady => !_hasStopped && LastReady.IsWithin(options.Times.ElectionTimeout);
 
     /// <summary>Records that the role loop will claim no further term.</summary>
@@ -63,6 +66,15 @@ internal sealed class RaftLeader(
 
     /// <summary>Reads or swaps the cluster state. Returns null if this member is not the leader, or the outcome is unknown.</summary>
     public async Task<StateResult?> Handle(PeerRequest request) => Won is { } won ? await states.Handle(won.Term, request) : null;
+
+    /// <summary>Transfers leadership to a voter that asks for it, if it has caught up.</summary>
+    public void Yield(ulong voter)
+    {
+        if (Won is { } won && log.Voters.Ids.Contains(voter) && won.Term.IsCaughtUp(voter))
+        {
+            won.Prefer(voter);
+        }
+    }
 
     /// <summary>Ends the role loop's use of a term, and resigns if there is a successor.</summary>
     /// <param name="won">The term.</param>
@@ -116,7 +128,7 @@ internal sealed class RaftLeader(
         // Followers of earlier versions call only once a second.
         var timeout = view.Known.Version >= ClusterVersion.WriteOrigins ? options.Times.ElectionTimeout : options.Times.RequestTimeout;
         var voters = log.Voters.Ids;
-        return won.Age > timeout && !LastReached.IsWithin(timeout)
-            && voters.Count(id => id != options.MemberId && won.Term.IsActive(id)) > voters.Count / 2;
+        var isReached = Host is { } host ? voters.Any(host.IsReachedBy) : LastReached.IsWithin(timeout);
+        return won.Age > timeout && !isReached && voters.Count(id => id != options.MemberId && won.Term.IsActive(id)) > voters.Count / 2;
     }
 }

@@ -10,9 +10,27 @@ internal sealed class RaftMemberRegistry(
     ulong memberId, RaftEngineOptions options, ClusterStateClient cluster, ClusterView view, WitnessLogs witnesses, EngineLifetime lifetime)
     : IMemberRegistry
 {
+    private volatile Tuple<ClusterState, IReadOnlyList<RegisteredMember>>? _replicated;
+
     public int Version => view.Known.Version;
 
     public IEnumerable<string> Warnings => witnesses.Warnings;
+
+    public IReadOnlyList<RegisteredMember> Replicated
+    {
+        get
+        {
+            var state = view.Known;
+            var cached = _replicated;
+            if (!ReferenceEquals(cached?.Item1, state))
+            {
+                cached = Tuple.Create(state, AsRegistered(state.Members));
+                _replicated = cached;
+            }
+
+            return cached.Item2;
+        }
+    }
 
     public async Task<IReadOnlyList<RegisteredMember>> List()
     {
@@ -27,7 +45,7 @@ internal sealed class RaftMemberRegistry(
             rows = view.Known.Members.Where(row => !row.IsLeaving && row.Id != memberId);
         }
 
-        return [.. rows.OrderBy(static row => row.Id).Select(ClusterStates.AsRegistered)];
+        return AsRegistered(rows);
     }
 
     /// <remarks>The data directory identifies the member, and only <see cref="SetPeerUrls"/> changes its peer URLs. A voter returns once it has its vote.</remarks>
@@ -96,6 +114,7 @@ internal sealed class RaftMemberRegistry(
                 if (next.Find(id) is { IsLeaving: false } row)
                 {
                     EtcdException.ThrowIf(ReconfigurationChecks.OfRemoving(current, row, options.ChecksReconfiguration));
+                    EtcdException.ThrowIf(ReconfigurationChecks.OfRemovingHost(next, row));
                     row.IsLeaving = true;
                 }
             });
@@ -108,6 +127,9 @@ internal sealed class RaftMemberRegistry(
 
         return removed!.AsRegistered();
     }
+
+    private static IReadOnlyList<RegisteredMember> AsRegistered(IEnumerable<MemberRow> rows) =>
+        [.. rows.OrderBy(static row => row.Id).Select(ClusterStates.AsRegistered)];
 
     private static MemberRow Find(ClusterState state, ulong id) => state.Find(id) ?? throw new EtcdException(EtcdError.MemberNotFound);
 

@@ -1,5 +1,6 @@
 using Granary.Mvcc.Errors;
 using Granary.Replication.Raft.Wire;
+using Grpc.Core;
 
 namespace Granary.Replication.Raft.Cluster;
 
@@ -30,6 +31,15 @@ internal static class ReconfigurationChecks
             : remaining.Count(ClusterStates.HasStarted) < Quorum(remaining.Count) ? EtcdError.NotEnoughStartedMembers
             : current.Active.Contains(leaving.Id) && remaining.Count(row => current.Active.Contains(row.Id)) < Quorum(remaining.Count) ? EtcdError.Unhealthy
             : null;
+    }
+
+    /// <summary>A member's replicas of named stores must move first, whatever the flag says.</summary>
+    public static EtcdError? OfRemovingHost(ClusterState state, MemberRow leaving)
+    {
+        var count = state.LiveStores().Count(store => store.ReplicaOn(leaving.Id) is not null);
+        return count == 0 ? null : new EtcdError(
+            StatusCode.FailedPrecondition,
+            $"granary: member {leaving.Name} has replicas of named stores ({count}): run `granary store drain {leaving.Name}` first");
     }
 
     private static int Quorum(int voters) => (voters / 2) + 1;

@@ -18,6 +18,9 @@ public sealed class RaftDirectory(string path)
 
     public string Path => path;
 
+    /// <summary>What an operator should do if the files are damaged.</summary>
+    public string Remedy { get; init; } = "remove it from its cluster, and add it again with an empty data directory";
+
     public bool Exists => Directory.Exists(path);
 
     /// <summary>Whether a single server of an earlier release accepted a second member, and stopped before it had grown.</summary>
@@ -81,7 +84,7 @@ public sealed class RaftDirectory(string path)
     }
 
     // The remedy for other logs, an older copy of the file, would make a voter forget its promises.
-    private static T ReadJournal<T>(Func<T> read)
+    private T ReadJournal<T>(Func<T> read)
     {
         try
         {
@@ -91,7 +94,7 @@ public sealed class RaftDirectory(string path)
         {
             throw new InvalidDataException(
                 $"{damaged.File} is damaged at offset {damaged.Offset} ({damaged.Damage}), so this member has lost its votes or entries: " +
-                "remove it from its cluster, and add it again with an empty data directory",
+                Remedy,
                 damaged);
         }
     }
@@ -104,12 +107,12 @@ public sealed class RaftDirectory(string path)
         DurableFiles.Replace(file, [.. BitConverter.GetBytes(Crc32C.Compute(bytes)), .. bytes]);
     }
 
-    private static T Read<T>(string file, MessageParser<T> parser)
+    private T Read<T>(string file, MessageParser<T> parser)
         where T : IMessage<T> =>
         File.Exists(file) && File.ReadAllBytes(file) is { Length: > sizeof(uint) } bytes && BitConverter.ToUInt32(bytes) == Crc32C.Compute(bytes.AsSpan(sizeof(uint)))
             ? parser.ParseFrom(bytes.AsSpan(sizeof(uint)))
-            : throw new InvalidDataException($"{file} is missing or damaged: remove this member from its cluster, and add it again with an empty data directory");
+            : throw new InvalidDataException($"{file} is missing or damaged, so this member has lost its identity: {Remedy}");
 
     private InvalidDataException JournalMissing() =>
-        new($"{JournalIn(path)} is missing or empty, so this member has lost its votes: remove it from its cluster, and add it again with an empty data directory");
+        new($"{JournalIn(path)} is missing or empty, so this member has lost its votes: {Remedy}");
 }

@@ -22,7 +22,7 @@ internal static class MessageLimits
     public static int OfResponseTo(PeerRequest request) => request.BodyCase switch
     {
         PeerRequest.BodyOneofCase.Chunk => ChunkBytes,
-        PeerRequest.BodyOneofCase.ReadState or PeerRequest.BodyOneofCase.SwapState => StateBytes,
+        PeerRequest.BodyOneofCase.ReadState or PeerRequest.BodyOneofCase.SwapState or PeerRequest.BodyOneofCase.Host => StateBytes,
         _ => EnvelopeBytes,
     };
 }

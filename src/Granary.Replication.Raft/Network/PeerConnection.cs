@@ -14,7 +14,7 @@ namespace Granary.Replication.Raft.Network;
 /// A connection between two members: a preface, the TLS handshake if any, and then messages with a length.
 /// One thread may send while another receives.
 /// </summary>
-internal sealed class PeerConnection : IDisposable
+internal sealed class PeerConnection : IDuplexPipe, IDisposable
 {
     private const int BufferBytes = 64 << 10;
 
@@ -30,6 +30,12 @@ internal sealed class PeerConnection : IDisposable
 
     /// <summary>The other side's first message.</summary>
     public Hello Remote { get; private set; } = null!;
+
+    /// <summary>The bytes after the hello, for a relayed connection.</summary>
+    public PipeReader Input => _input;
+
+    /// <inheritdoc cref="Input"/>
+    public PipeWriter Output => field ??= PipeWriter.Create(_stream, new StreamPipeWriterOptions(leaveOpen: true));
 
     /// <summary>Whether an idle connection has been closed by the other side.</summary>
     public bool IsBroken => _socket.Poll(0, SelectMode.SelectRead);

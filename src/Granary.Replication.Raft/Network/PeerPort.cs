@@ -3,13 +3,14 @@ using System.Net;
 using System.Net.Sockets;
 using Granary.Platform;
 using Granary.Replication.Engines;
+using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Network;
 
 /// <summary>Listens for other members, and shares the port between Raft and Orleans by the first bytes of each connection.</summary>
 /// <remarks>
-/// The server owns the port, and lends it to one Raft member. It is open only while that member runs, because a refused connection shows
-/// the other members immediately that it is down.
+/// The server owns the port, and lends it to the default store's member. It is open only while that member runs, because a refused
+/// connection shows the other members immediately that it is down. A connection's hello selects the store.
 /// </remarks>
 /// <param name="otherProtocol">Receives the connections that are not Raft's. Unless it returns true, the socket is closed.</param>
 public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, bool>? otherProtocol = null) : IDisposable
@@ -18,11 +19,17 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
     private const int DistinctiveBytes = 2;
 
     private static readonly TimeSpan FirstBytesTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly List<Socket> _listeners = [];
     private readonly ConcurrentDictionary<Task, byte> _running = new();
     private readonly CancellationTokenSource _stopping = new();
+
+    internal NamedPeerServers Named { get; } = new();
+
+    /// <summary>Null until this process hosts named stores, and on a witness.</summary>
+    internal IStoreHosting? Hosting { get; set; }
 
     public void Dispose() => _stopping.Dispose();
 
@@ -62,7 +69,7 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
         }
     }
 
-    internal void Start(Func<Socket, CancellationToken, Task> serve) => _listeners.ForEach(listener => Track(Task.Run(() => Accept(listener, serve))));
+    internal void Start(PeerServer server) => _listeners.ForEach(listener => Track(Task.Run(() => Accept(listener, server))));
 
     private void Track(Task task)
     {
@@ -70,14 +77,14 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
         _ = task.ContinueWith(ended => _running.TryRemove(ended, out _), TaskScheduler.Default);
     }
 
-    private async Task Accept(Socket listener, Func<Socket, CancellationToken, Task> serve)
+    private async Task Accept(Socket listener, PeerServer server)
     {
         while (!_stopping.IsCancellationRequested)
         {
             try
             {
                 var socket = await listener.AcceptAsync(_stopping.Token);
-                Track(Task.Run(() => Route(socket, serve)));
+                Track(Task.Run(() => Route(socket, server)));
             }
             catch (SocketException)
             {
@@ -87,7 +94,7 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
         }
     }
 
-    private async Task Route(Socket socket, Func<Socket, CancellationToken, Task> serve)
+    private async Task Route(Socket socket, PeerServer server)
     {
         var isTaken = false;
         try
@@ -98,7 +105,7 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
             TcpKeepAlive.Enable(socket);
             if (await IsRaft(socket))
             {
-                await serve(socket, _stopping.Token);
+                await Serve(socket, server);
             }
             else
             {
@@ -116,6 +123,32 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
                 socket.Dispose();
             }
         }
+    }
+
+    private async Task Serve(Socket socket, PeerServer server)
+    {
+        using var handshake = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+        handshake.CancelAfter(HandshakeTimeout);
+        using var connection = await PeerConnection.Accept(socket, server.Gate.Security, handshake.Token);
+        await (connection.Remote switch
+        {
+            { IsOfNamedStore: true } => Named.Serve(connection, handshake.Token),
+            { Relay: not null } => ServeRelayed(connection, server.Gate, handshake.Token),
+            _ => server.Serve(connection, handshake.Token, _stopping.Token),
+        });
+    }
+
+    private async Task ServeRelayed(PeerConnection connection, IPeerGate gate, CancellationToken handshake)
+    {
+        var client = connection.Remote.Relay;
+        if (gate.Check(connection.Remote) != Refusal.None || Hosting is not { } hosting || !hosting.Serves(client.StoreId))
+        {
+            await connection.Send(gate.NewHello(Refusal.StoreNotOpen), handshake);
+            return;
+        }
+
+        await connection.Send(gate.NewHello(), handshake);
+        await hosting.ServeRelayed(client, connection, _stopping.Token);
     }
 
     private async Task<bool> IsRaft(Socket socket)

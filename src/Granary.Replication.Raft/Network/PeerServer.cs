@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;
 
@@ -14,24 +13,22 @@ internal sealed partial class PeerServer(
     IPeerGate gate, int maxRequestBytes, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle,
     Action<ulong> onClosed, ILogger logger)
 {
-    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
-
     private readonly MessageThrottle _throttle = new(TimeProvider.System);
 
-    public async Task Serve(Socket socket, CancellationToken stopping)
+    public IPeerGate Gate => gate;
+
+    /// <summary>Responds to the hello of a new connection, and then to its requests.</summary>
+    public async Task Serve(PeerConnection connection, CancellationToken handshake, CancellationToken stopping)
     {
-        using var handshake = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        handshake.CancelAfter(HandshakeTimeout);
-        using var connection = await PeerConnection.Accept(socket, gate.Security, handshake.Token);
         var other = connection.Remote;
         var refusal = other.MemberId == 0 ? Refusal.None : gate.Admit(other);
-        await connection.Send(gate.NewHello(refusal), handshake.Token);
+        await connection.Send(gate.NewHello(refusal), handshake);
         try
         {
             if (other.MemberId == 0)
             {
                 // A process that is not a member yet may only ask for the cluster state.
-                await connection.Send((await handle(0, new PeerRequest { Discover = new Empty() }, stopping))!, handshake.Token);
+                await connection.Send((await handle(0, new PeerRequest { Discover = new Empty() }, stopping))!, handshake);
                 return;
             }
 

@@ -18,6 +18,7 @@ internal sealed class LogTrimmer(
     // Short, so that most entries are garbage before they reach the oldest generation.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
+    private readonly Signal _flushRequested = new();
     private long _bytesSinceCheckpoint;
     private bool _isFlushRequested;
 
@@ -29,17 +30,27 @@ internal sealed class LogTrimmer(
 
     private long Limit => sender.IsInUse ? options.TransferLogBytes : UsualLimit;
 
-    public void RequestFlush() => Volatile.Write(ref _isFlushRequested, true);
+    // A named store has a short log. Flushing a large replica that often would make RocksDB rewrite it again and again.
+    private double CheckpointBytes => options.Host is not null && stored.Replica is { } replica
+        ? Math.Max(UsualLimit / 2, Math.Min(replica.Sizes.LiveBytes / 8, RaftEngineOptions.DefaultLogBytes / 2))
+        : UsualLimit / 2;
+
+    public void RequestFlush()
+    {
+        Volatile.Write(ref _isFlushRequested, true);
+        _flushRequested.Notify();
+    }
 
     public async Task Run(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(Interval, CoarseClock.Instance);
-        while (await timer.WaitForNextTickAsync(stopping))
+        while (true)
         {
+            await WaitForWork(stopping);
+            await Task.Delay(Interval, CoarseClock.Instance, stopping);
             CheckForCatchUp();
             var applied = options.IsWitness ? RecordIndex.MaxValue : stored.Applied;
             _bytesSinceCheckpoint += Trim(log, published.Publication, applied, Limit, options.IsWitness);
-            if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > UsualLimit / 2)
+            if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > CheckpointBytes)
             {
                 // The replica has applied everything up to this base, so the flush covers it.
                 var trimmed = log.Base;
@@ -50,6 +61,15 @@ internal sealed class LogTrimmer(
                 }
             }
         }
+    }
+
+    private Task WaitForWork(CancellationToken stopping)
+    {
+        var committed = log.NextCommit;
+        var requested = _flushRequested.Next;
+        var hasWork = log.Base.Index < log.CommitIndex || sender.IsInUse || Volatile.Read(ref _isFlushRequested)
+            || _bytesSinceCheckpoint > CheckpointBytes;
+        return hasWork ? Task.CompletedTask : Task.WhenAny(committed, requested).WaitAsync(stopping);
     }
 
     // The replicated index does not fall when a member is added, so only its progress since the transfer started includes the receiver.

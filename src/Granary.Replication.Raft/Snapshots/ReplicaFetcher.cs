@@ -40,6 +40,9 @@ internal sealed partial class ReplicaFetcher(
     /// <summary>Completes when the transfer in progress has ended.</summary>
     public Task Fetching => Volatile.Read(ref _fetching);
 
+    /// <summary>The bytes of the latest transfer so far.</summary>
+    public long ReceivedBytes { get; private set; }
+
     /// <summary>Whether a fetched copy is waiting to be loaded.</summary>
     public bool HasCopy => spool.LastRecord is not null;
 
@@ -156,7 +159,7 @@ internal sealed partial class ReplicaFetcher(
     {
         var request = new ChunkRequest { TransferId = RandomId.New(), MinRecord = record.Value };
         var progress = new MessageThrottle(options.Clock, ProgressInterval);
-        var bytes = 0L;
+        ReceivedBytes = 0;
         for (var failures = 0; failures < (request.Number == 0 ? 1 : MaxAttempts);)
         {
             var response = await client.TryCall(source, new PeerRequest { Chunk = request }, ChunkTimeout, stopping);
@@ -173,11 +176,11 @@ internal sealed partial class ReplicaFetcher(
                 }
 
                 failures = 0;
-                bytes = bytes + chunk.Data.Length;
+                ReceivedBytes += chunk.Data.Length;
                 request.Number++;
                 if (progress.TryPass())
                 {
-                    Log.Receiving(logger, chunk.LastRecord, source, bytes >> 20);
+                    Log.Receiving(logger, chunk.LastRecord, source, ReceivedBytes >> 20);
                 }
 
                 yield return chunk;

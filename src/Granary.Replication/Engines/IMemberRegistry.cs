@@ -9,6 +9,9 @@ public interface IMemberRegistry
     /// <summary>The conditions of members that will stop the cluster unless an operator acts.</summary>
     IEnumerable<string> Warnings => [];
 
+    /// <summary>The members as this process last saw them, if the engine replicates them. Otherwise null: they must be polled.</summary>
+    IReadOnlyList<RegisteredMember>? Replicated => null;
+
     /// <summary>Returns all members, ordered by ID.</summary>
     /// <exception cref="EngineUnavailableException">The engine is temporarily unreachable.</exception>
     /// <exception cref="EngineFailedException">The engine cannot be used.</exception>

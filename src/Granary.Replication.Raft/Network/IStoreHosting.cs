@@ -1,0 +1,16 @@
+using System.IO.Pipelines;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Network;
+
+/// <summary>What other members can ask of this process about its named stores.</summary>
+internal interface IStoreHosting
+{
+    HostReport Report(HostRequest request);
+
+    /// <summary>Whether this process has a replica that accepts a store's clients.</summary>
+    bool Serves(ulong storeId);
+
+    /// <summary>Serves a client's connection that another member relays, until either side ends it.</summary>
+    Task ServeRelayed(RelayedClient client, IDuplexPipe connection, CancellationToken cancellationToken);
+}

@@ -1,0 +1,120 @@
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Stores;
+
+/// <summary>Keeps a running replica's store in line with its row in the catalog.</summary>
+/// <remarks>
+/// <list type="number">
+/// <item>A replica adds itself to the store, and is marked as serving only when it votes and has caught up.</item>
+/// <item>The leader removes only replicas that are marked as leaving. That mark is final, so an outdated catalog does no harm.</item>
+/// <item>A replica's row is dropped only after its removal is committed in the store. Only then does its host delete the files.</item>
+/// </list>
+/// Each step follows from the two states alone, so any member can repeat it after a crash.
+/// </remarks>
+internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
+{
+    private readonly RaftMember _member = engine.Member;
+
+    // The last epoch in which this replica was the preferred leader and led. It does not ask again, so that it never undoes a transfer
+    // that an operator or a slow disk has caused.
+    private long? _ledInEpoch;
+
+    /// <summary>Takes the next steps. Returns true if there are none until the row changes.</summary>
+    /// <exception cref="EngineUnavailableException">The store or the catalog has no leader.</exception>
+    public async Task<bool> Step(StoreRow store, CancellationToken cancellationToken)
+    {
+        var leaving = store.Replicas.Where(static replica => replica.Phase == ReplicaPhase.Leaving).ToList();
+        var isLeader = _member.RaftLeader.Won is not null;
+        var isFounding = !store.IsReady && isLeader;
+        if (store.Find(_member.Id) is { Phase: ReplicaPhase.Joining } || (store.IsForced && _member.Options.ForcesNewCluster) || isFounding)
+        {
+            await catalog.Change(MarkServing, cancellationToken);
+        }
+
+        foreach (var replica in isLeader ? leaving : [])
+        {
+            if (await TryRemove(replica.Id, cancellationToken))
+            {
+                await catalog.Change(edit => Drop(edit, replica.Id), cancellationToken);
+            }
+        }
+
+        return await AlignLeader(store, cancellationToken) && leaving.Count == 0 && store.IsReady;
+    }
+
+    private void MarkServing(CatalogEdit edit)
+    {
+        if (edit.State.FindStore(engine.ClusterId) is { } store && store.Find(_member.Id) is { } own)
+        {
+            own.Phase = own.Phase == ReplicaPhase.Joining ? ReplicaPhase.Serving : own.Phase;
+            store.IsForced &= _member.View.Known.Members.Count > 1;
+        }
+    }
+
+    private void Drop(CatalogEdit edit, ulong id)
+    {
+        if (edit.State.FindStore(engine.ClusterId) is { } store && store.Find(id) is { Phase: ReplicaPhase.Leaving } replica)
+        {
+            store.Replicas.Remove(replica);
+        }
+    }
+
+    // Returns true once the removal is committed.
+    private async Task<bool> TryRemove(ulong id, CancellationToken cancellationToken)
+    {
+        // A replica needs the log to complete its last calls.
+        if (_member.View.Known.Find(id) is { IsLeaving: false } && await HasClients(id, cancellationToken))
+        {
+            return false;
+        }
+
+        var change = _member.State.Change((next, current) =>
+        {
+            if (next.Find(id) is { } row)
+            {
+                row.IsLeaving |= KeepsQuorum(current, id);
+            }
+            else if (!next.Removed.Contains(id))
+            {
+                // It has not registered, and must not do so later.
+                next.Removed.Add(id);
+            }
+        });
+        return (await change.WaitAsync(cancellationToken)).Removed.Contains(id);
+    }
+
+    private static bool KeepsQuorum(StateResult current, ulong leaving)
+    {
+        var remaining = current.Voters.Where(id => id != leaving && current.Cluster.Find(id) is { IsLeaving: false }).ToList();
+        return remaining.Count(current.Active.Contains) > remaining.Count / 2;
+    }
+
+    private async Task<bool> HasClients(ulong id, CancellationToken cancellationToken) => id == _member.Id
+        ? _member.Options.Host!.HasClients
+        : await _member.Client.StatusOf(id, cancellationToken) is { HasClients: true };
+
+    private async Task<bool> AlignLeader(StoreRow store, CancellationToken cancellationToken)
+    {
+        var isPreferred = store.LeaderHost == catalog.Host && store.Find(_member.Id) is { Phase: ReplicaPhase.Serving };
+        if (!isPreferred || _ledInEpoch == store.LeaderEpoch)
+        {
+            return true;
+        }
+
+        if (_member.RaftLeader.Won is not null)
+        {
+            _ledInEpoch = store.LeaderEpoch;
+            return true;
+        }
+
+        if (store.IsReady && engine.HasLeader && _member.RaftLeader.IsReady && _member.Contact.Leader is { HasResigned: false } leader)
+        {
+            var request = new PeerRequest { TakeOver = new Empty() };
+            await _member.Client.TryCall(leader.MemberId, request, _member.Options.Times.ElectionTimeout, cancellationToken);
+        }
+
+        return false;
+    }
+}

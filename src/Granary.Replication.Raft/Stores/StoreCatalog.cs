@@ -1,0 +1,95 @@
+using System.Diagnostics.CodeAnalysis;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Stores;
+
+/// <summary>This member's access to the catalog of named stores, and to the other hosts, through the default store's engine.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "Changes may arrive after a stop, and the semaphore has no wait handle.")]
+internal sealed class StoreCatalog(RaftEngine engine)
+{
+    private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly RaftMember _member = engine.Member;
+
+    // Concurrent changes would conflict, and each conflict costs two transfers of the whole state.
+    private readonly SemaphoreSlim _changing = new(1);
+
+    /// <summary>This member's ID.</summary>
+    public ulong Host => _member.Id;
+
+    public bool IsLeader => _member.RaftLeader.Won is not null;
+
+    /// <summary>The local copy, which must not be modified. It was current when this member registered, and never moves back.</summary>
+    public ClusterState State => _member.View.Known;
+
+    public Task NextChange => _member.View.NextChange;
+
+    /// <summary>Whether another member has recently probed this one.</summary>
+    public bool IsReachedBy(ulong host) => _member.IsProbedBy(host);
+
+    /// <inheritdoc cref="ClusterStateClient.Read(TimeSpan?)"/>
+    public Task<StateResult> Read(TimeSpan? timeout = null) => _member.State.Read(timeout);
+
+    /// <summary>Edits the catalog. The edit is repeated after a conflict or an unknown outcome, so it may find its own change.</summary>
+    /// <inheritdoc cref="ClusterStateClient.Read(TimeSpan?)" path="/exception"/>
+    public Task<ClusterState> Change(Action<CatalogEdit> edit, CancellationToken cancellationToken) =>
+        ChangeInTurn(edit, cancellationToken).WaitAsync(cancellationToken);
+
+    /// <summary>Returns null if the member does not respond, or is still starting.</summary>
+    public async Task<HostReport?> ReportOf(ulong host, HostRequest request, CancellationToken cancellationToken) => host == Host
+        ? _member.Port.Hosting?.Report(request)
+        : (await _member.Client.TryCall(host, new PeerRequest { Host = request }, ReportTimeout, cancellationToken))?.Host;
+
+    /// <summary>Opens a connection on which a member serves a client. Returns null if it does not.</summary>
+    public async Task<PeerConnection?> Relay(ulong host, RelayedClient client, CancellationToken cancellationToken)
+    {
+        var hello = _member.Gate.NewHello();
+        hello.Relay = client;
+        foreach (var url in _member.Gate.UrlsOf(host))
+        {
+            using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            deadline.CancelAfter(_member.Options.Times.ElectionTimeout);
+            try
+            {
+                var connection = await PeerConnection.Connect(url, hello, _member.Gate.Security, deadline.Token);
+                if (connection.Remote.Refusal == Refusal.None && connection.Remote.MemberId == host)
+                {
+                    return connection;
+                }
+
+                connection.Dispose();
+            }
+            catch (Exception exception) when (PeerConnection.IsFailure(exception))
+            {
+                // The engine's own probes report an unreachable member.
+            }
+        }
+
+        return null;
+    }
+
+    private async Task<ClusterState> ChangeInTurn(Action<CatalogEdit> edit, CancellationToken cancellationToken)
+    {
+        if (!await _changing.WaitAsync(_member.Options.Times.RequestTimeout, cancellationToken))
+        {
+            throw new EngineUnavailableException("the default store has no leader, or it does not respond");
+        }
+
+        try
+        {
+            return await _member.State.Change((next, current) =>
+            {
+                var editing = new CatalogEdit(next, current.Active);
+                edit(editing);
+                editing.Advance();
+            });
+        }
+        finally
+        {
+            _changing.Release();
+        }
+    }
+}
