@@ -24,6 +24,12 @@ internal sealed record ApiOptions
     /// <summary>The storage quota; negative for none.</summary>
     public required long QuotaBackendBytes { get; init; }
 
+    /// <summary>The name of the store; null for the default store.</summary>
+    public string? StoreName { get; init; }
+
+    /// <summary>Returns a named store's current quota, which is the same at all members.</summary>
+    public Func<long>? StoreQuota { get; init; }
+
     public required int MaxLearners { get; init; }
 
     /// <summary>Whether this member serves all requests even as a learner.</summary>

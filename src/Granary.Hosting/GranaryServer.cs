@@ -1,9 +1,12 @@
 using Granary.Api.Calls;
 using Granary.Hosting.Engines;
+using Granary.Hosting.Http;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Metrics;
+using Granary.Hosting.NamedStores;
+using Granary.Hosting.NamedStores.Routing;
 using Granary.Hosting.Startup;
 using Granary.Hosting.Stores;
 using Granary.Platform;
@@ -29,7 +32,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     {
         _context = new ServerContext(options, _resources.Add(new Diagnostics(options)), configureSilo, isProgram);
         _network = _resources.Add(new PeerNetwork(_context));
-        _store = new StoreHost(_context, _network);
+        _store = new StoreHost(_context, _network, EngineModules.For(_context, _network));
         _resources.Add(new MemoryExhaustion(() => _outOfMemory.TrySetResult(MemoryExhaustion.Reason)));
         _resources.DeferAsync(CloseStore);
     }
@@ -148,7 +151,8 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
         // Building the silo takes longest, so the handlers are built concurrently with it.
         var silo = Task.Run(app.Services.GetRequiredService<Silo>, CancellationToken.None);
-        app.Run(HttpComposition.CreateDispatcher(app, _context.Options).Serve);
+        RequestDelegate serveDefault = HttpComposition.CreateDispatcher(app.Services, _context.Options).Serve;
+        app.Run(http => (http.Features.Get<StoreRoute>()?.Serve ?? serveDefault)(http));
         await silo;
         app.Services.BeginInstruments();
         return app;
@@ -195,7 +199,8 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         using var deadline = new CancellationTokenSource(ServerContext.ShutdownTimeout);
         try
         {
-            await Services.GetRequiredService<LongRunningCalls>().EndAll();
+            var namedStores = Services.GetRequiredService<NamedStoreSet>();
+            await Task.WhenAll(Services.GetRequiredService<LongRunningCalls>().EndAll(), namedStores.CloseToClients());
             await app.StopAsync(deadline.Token);
         }
         catch (Exception) when (!_hasStarted || Failed.IsCompleted)

@@ -24,6 +24,10 @@ public static class SystemProcess
         Libc.Exit(exitCode);
     }
 
+    /// <summary>Counts the threads on Linux, which limits them; 0 elsewhere.</summary>
+    public static long CountThreads() =>
+        Directory.Exists("/proc/self/task") ? Directory.EnumerateFileSystemEntries("/proc/self/task").LongCount() : 0;
+
     /// <summary>Counts the open file descriptors, or the handles on Windows; 0 if that is not possible.</summary>
     public static long CountOpenFiles()
     {

@@ -80,6 +80,20 @@ internal static class Flags
             new("raft-log-bytes", "SIZE", "Log kept in memory for a lagging member. A member that lags further loads a snapshot (default: 64MiB).",
                 (o, v) => o with { Raft = o.Raft with { LogBytes = FlagValues.Bytes(v) } }, IsOwn: true),
         ]),
+        new("Named stores",
+        [
+            new("advertise-store-urls", "URL,...",
+                "URLs whose TLS server name selects a store on the client port, such as https://{store}.m1.example:2379 (default: none).",
+                (o, v) => o with { Stores = o.Stores with { UrlPatterns = StorePatterns(v) } }, IsOwn: true),
+            new("store-ports", "FIRST-LAST", "Ports that stores may have (default: any, and a new store gets the next from 12379 on).",
+                (o, v) => o with { Stores = o.Stores with { Ports = StoreHostingOptions.ParsePorts(v) } }, IsOwn: true),
+            new("store-port-offset", "N", "Added to each store's port at this member, for members that share an address (default: 0).",
+                (o, v) => o with { Stores = o.Stores with { PortOffset = (int)FlagValues.Count(v, 0, ushort.MaxValue) } }, IsOwn: true),
+            new("max-stores", "N", "Maximum number of named stores with a replica on this member (default: 100).",
+                (o, v) => o with { Stores = o.Stores with { MaxStores = (int)FlagValues.Count(v, 0, 1024) } }, IsOwn: true),
+            new("deleted-store-retention", "DURATION", "How long the data of a store that this member deletes is kept (default: 24h).",
+                (o, v) => o with { Stores = o.Stores with { DeletedRetention = FlagValues.Duration(v) } }, IsOwn: true),
+        ]),
         new("PostgreSQL engine",
         [
             new("postgres", "CONNECTION", "Database to use: a postgresql:// URI, a libpq string or an Npgsql string. Pass a password in the environment (default: the PG* variables).",
@@ -385,6 +399,8 @@ internal static class Flags
         {
             RetentionPeriod = FlagValues.Duration(FlagValues.Number(retention) is >= 0 and var hours ? FormattableString.Invariant($"{hours}h") : retention),
         };
+
+    private static string[] StorePatterns(string text) => [.. FlagValues.List(text).Select(StoreHostingOptions.ParsePattern)];
 
     private static LogLevel Level(string text) => text.ToLowerInvariant() switch
     {

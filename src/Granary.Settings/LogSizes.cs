@@ -27,4 +27,22 @@ internal static class LogSizes
             MaxSpareSegments = 2,
         };
     }
+
+    /// <summary>The settings for a named store. With the usual ones, a hundred idle stores would take 19 GB of disk.</summary>
+    public static SegmentLogOptions ForNamedStore(string directory, int maxRequestBytes)
+    {
+        const int Mebibyte = 1 << 20;
+        const int HeaderBytes = 64 << 10;
+
+        // A record has a batch of up to 4 MiB, and the request that has filled it.
+        var segment = Math.Clamp(((maxRequestBytes * 3L / 2 / Mebibyte) + 6) * Mebibyte, 8 * Mebibyte, MaxSegmentBytes);
+        return new SegmentLogOptions
+        {
+            Directory = directory,
+            MaxRecordBytes = (int)segment - HeaderBytes,
+            SegmentBytes = segment,
+            FirstSegmentBytes = Mebibyte,
+            MaxSpareSegments = 1,
+        };
+    }
 }

@@ -22,6 +22,11 @@ internal sealed record ServerOptions
     /// <summary>The settings for <see cref="Engine.Raft"/>.</summary>
     public RaftSettings Raft { get; init; } = new();
 
+    public StoreHostingOptions Stores { get; init; } = new();
+
+    /// <summary>The store for which these options were derived; null for the default store.</summary>
+    public NamedStore? Named { get; init; }
+
     /// <summary>Whether the engine replicates the log among several members.</summary>
     public bool IsCluster => Engine is Engine.Postgres or Engine.Raft;
 

@@ -125,6 +125,7 @@ internal static class SettingsReader
         options = EngineChoice.BySettings(options, settings, warn);
         options = WithPostgres(options, environment, parser);
         CheckTimes(options.Times);
+        StoreHostingOptions.Check(options);
         BackupSettings.Check(options, settings, warn);
         try
         {

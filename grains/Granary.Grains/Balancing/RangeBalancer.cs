@@ -1,4 +1,5 @@
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Placement;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -14,8 +15,8 @@ namespace Granary.Grains.Balancing;
 
 /// <summary>While this member is the leader, makes the splits and merges that the <see cref="RangePlanner"/> decides on: at most one per second.</summary>
 internal sealed partial class RangeBalancer(
-    Replica replica, ILeadership leadership, RangeWriters writers, IGrainFactory grains, BalancingOptions options, TimeProvider time, ILogger<RangeBalancer> logger)
-    : BackgroundService
+    Replica replica, ILeadership leadership, RangeWriters writers, StoreGrainFactory grains, BalancingOptions options, TimeProvider time,
+    ILogger<RangeBalancer> logger) : BackgroundService
 {
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(30);

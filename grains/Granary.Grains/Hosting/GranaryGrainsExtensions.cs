@@ -60,6 +60,7 @@ public static class GranaryGrainsExtensions
     {
         services.AddSingleton(options).AddSingleton(replica).AddSingleton(log).AddSingleton(leadership);
         services.AddSingleton<KeyRangeMetrics>().AddSingleton<WatchMetrics>().AddSingleton<LeaseMetrics>();
+        services.AddSingleton(provider => new StoreGrainFactory(provider.GetRequiredService<IGrainFactory>(), options.StoreId));
         services.AddSingleton<LatchTable>();
         services.AddSingleton<CompactionWorker>();
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<CompactionWorker>());
@@ -74,7 +75,7 @@ public static class GranaryGrainsExtensions
         services.AddSingleton<RangeWriters>();
         services.AddSingleton<KeyReads>();
         services.AddSingleton<ReplicaMaintenance>();
-        services.AddSingleton<OtherReplicas>();
+        services.AddSingleton<OtherReplicas>().AddSingleton<ReplicaSilos>();
         return services;
     }
 

@@ -1,6 +1,7 @@
 using Granary.Grains.KeyRanges.Batches;
 using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Placement;
+using Granary.Grains.Stores;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
@@ -51,7 +52,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     public KeyRangeGrain(
         IGrainContext context, RangeWriters writers, Replica replica, ICommitLog log, LatchTable latches, KeyRangeOptions options, KeyRangeMetrics metrics)
     {
-        _key = context.GrainId.Key.ToString()!;
+        _key = StoreGrainKey.WithoutStore(context.GrainId);
         _replica = replica;
         _writers = writers;
         _writer = writers.Own(_key);

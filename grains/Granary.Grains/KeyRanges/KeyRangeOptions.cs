@@ -5,6 +5,9 @@ namespace Granary.Grains.KeyRanges;
 /// <summary>The bounds of a key range's queue and batches.</summary>
 public sealed record KeyRangeOptions
 {
+    /// <summary>The ID of the named store; 0 for the default store.</summary>
+    public ulong StoreId { get; init; }
+
     /// <summary>The maximum number of queued writes. Further ones fail with "too many requests".</summary>
     public int MaxQueuedRequests { get; init; } = 5000;
 

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Grains.KeyRanges.Batches;
 using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Placement;
+using Granary.Grains.Stores;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
@@ -19,7 +20,7 @@ namespace Granary.Grains.KeyRanges;
 [Reentrant, LeaderPlacement, GrainDirectory(KeyedGrainDirectory.OfTerms)]
 internal sealed class KeyspaceGrain(
     Replica replica, ICommitLog log, LatchTable latches, ForwardedWrites forwarded, CompactionWorker compaction, KeyRangeOptions options,
-    KeyRangeMetrics metrics)
+    KeyRangeMetrics metrics, StoreGrainFactory grains)
     : Grain, IKeyspaceGrain
 {
     private CrossRangeWrites Writes => field ??= new CrossRangeWrites(this.GetGrainId(), replica, log, NewLatch, options, metrics);
@@ -128,5 +129,6 @@ internal sealed class KeyspaceGrain(
         return await Writes.Execute(request, caller, reservation, cancellationToken);
     }
 
-    private RangeLatch NewLatch() => new(KeyRangeGrainKey.Term(this.GetPrimaryKeyString()), replica, GrainFactory, latches, options.LatchLifetime);
+    private RangeLatch NewLatch() =>
+        new(KeyRangeGrainKey.Term(StoreGrainKey.WithoutStore(this.GetGrainId())), replica, grains, latches, options.LatchLifetime);
 }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Granary.Grains.KeyRanges.Batches;
+using Granary.Grains.Placement;
 using Granary.Grains.Usage;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
@@ -9,7 +10,7 @@ namespace Granary.Grains.KeyRanges;
 
 /// <summary>The writers of this silo's ranges, by grain key. Writers of earlier terms are kept: they are small, and a late call may still reach one.</summary>
 public sealed class RangeWriters(
-    IGrainFactory grains, Replica replica, ICommitLog log, ForwardedWrites forwarded, KeyRangeOptions options, KeyRangeMetrics metrics)
+    StoreGrainFactory grains, Replica replica, ICommitLog log, ForwardedWrites forwarded, KeyRangeOptions options, KeyRangeMetrics metrics)
 {
     private readonly ConcurrentDictionary<string, LocalRangeWriter> _writers = new();
 

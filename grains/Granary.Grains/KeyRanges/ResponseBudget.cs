@@ -21,17 +21,14 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     // A page waits for the thread pool much longer than it reads, and is far smaller than an unlimited response may be.
     private const int PagesPerResponse = 8;
 
-    private readonly Lock _gate = new();
-    private readonly Stack<byte[]> _chunks = new();
-    private readonly LinkedList<(ResponseReservation Reservation, TaskCompletionSource Admitted)> _waiting = [];
+    // This store's part of the silo's figures.
     private long _bytes;
     private int _reading;
-    private int _unlimited;
+    private int _waiting;
     private long _largeCount;
-    private long _garbage;
 
-    /// <summary>The bytes that large responses currently use.</summary>
-    public long Bytes => Interlocked.Read(ref _bytes);
+    /// <summary>The bytes that the large responses of all stores currently use.</summary>
+    public long Bytes => Interlocked.Read(ref Silo.Bytes);
 
     /// <summary>The number of large responses so far.</summary>
     public long LargeCount => Interlocked.Read(ref _largeCount);
@@ -41,28 +38,31 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     {
         get
         {
-            lock (_gate)
+            lock (Silo.Gate)
             {
-                return _waiting.Count;
+                return _waiting;
             }
         }
     }
 
+    /// <summary>Returns the budget of a named store, which is admitted while it uses less than half of this one.</summary>
+    public ResponseBudget ForStore() => new(maxBytes, maxReading, maxWaiting) { Silo = Silo, Divisor = 2 };
+
     /// <summary>Releases the chunks that are pooled for later responses.</summary>
     public void ForgetChunks()
     {
-        lock (_gate)
+        lock (Silo.Gate)
         {
-            _chunks.Clear();
+            Silo.Chunks.Clear();
         }
     }
 
     /// <summary>Returns a chunk of at least this size for part of a response. It may contain stale data.</summary>
     internal byte[] TakeChunk(int bytes)
     {
-        lock (_gate)
+        lock (Silo.Gate)
         {
-            if (bytes <= ChunkBytes && _chunks.TryPop(out var chunk))
+            if (bytes <= ChunkBytes && Silo.Chunks.TryPop(out var chunk))
             {
                 return chunk;
             }
@@ -74,11 +74,11 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     /// <summary>Takes back a chunk that is no longer referenced.</summary>
     internal void ReleaseChunk(byte[] chunk)
     {
-        lock (_gate)
+        lock (Silo.Gate)
         {
-            if (chunk.Length == ChunkBytes && _chunks.Count < Math.Max(32, maxBytes / 8 / ChunkBytes))
+            if (chunk.Length == ChunkBytes && Silo.Chunks.Count < Math.Max(32, maxBytes / 8 / ChunkBytes))
             {
-                _chunks.Push(chunk);
+                Silo.Chunks.Push(chunk);
             }
             else
             {
@@ -89,18 +89,24 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
 
     private long MaxPageBytes => maxBytes / maxReading / PagesPerResponse / 4;
 
-    private bool HasSpace => _bytes < maxBytes && _reading < (long)maxReading * PagesPerResponse;
+    private Totals Silo { get; init; } = new();
+
+    private int Divisor { get; init; } = 1;
+
+    private bool HasSiloSpace => Silo.Bytes < maxBytes && Silo.Reading < (long)maxReading * PagesPerResponse;
+
+    private bool HasSpace => HasSiloSpace && Divisor * _bytes < maxBytes && Divisor * _reading < (long)maxReading * PagesPerResponse;
 
     internal bool TryAdmit(ResponseReservation reservation, long? expectedBytes = null)
     {
-        lock (_gate)
+        lock (Silo.Gate)
         {
             reservation.IsPage |= expectedBytes <= MaxPageBytes;
 
             // A disposed reservation passes here, and fails when it reports its size.
             if (reservation.Bytes == 0 && !reservation.IsDisposed)
             {
-                if (_waiting.Count > 0 || !HasSpace)
+                if (_waiting > 0 || !HasSpace)
                 {
                     return false;
                 }
@@ -115,19 +121,20 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     internal async Task WaitForAdmission(ResponseReservation reservation, CancellationToken cancellationToken)
     {
         LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> node;
-        lock (_gate)
+        lock (Silo.Gate)
         {
             if (TryAdmit(reservation))
             {
                 return;
             }
 
-            if (_waiting.Count >= maxWaiting)
+            if (_waiting >= maxWaiting)
             {
                 throw new EtcdException(EtcdError.TooManyRequests);
             }
 
-            node = _waiting.AddLast((reservation, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)));
+            _waiting++;
+            node = Silo.Waiting.AddLast((reservation, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)));
         }
 
         using var registration = cancellationToken.UnsafeRegister(_ => CancelWait(node, cancellationToken), null);
@@ -136,7 +143,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
 
     internal void Grow(ResponseReservation reservation, long bytes)
     {
-        lock (_gate)
+        lock (Silo.Gate)
         {
             if (reservation.IsDisposed)
             {
@@ -146,18 +153,18 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
             bytes = Math.Max(bytes, reservation.EncodedKeyValues?.HeldBytes ?? 0);
             if (reservation.Bytes > 0 && bytes > reservation.Bytes)
             {
-                _bytes += reservation.Copies * (bytes - reservation.Bytes);
+                Charge(reservation.Copies * (bytes - reservation.Bytes));
                 reservation.Bytes = bytes;
             }
 
             // A page far above its estimate needs the admission of an unlimited response, or the overshoot would be eight times as large.
             if (reservation.ReadingWeight == 1 && bytes > 4 * MaxPageBytes)
             {
-                if (_unlimited < maxReading)
+                if (Silo.Unlimited < maxReading)
                 {
                     SetWeight(reservation, PagesPerResponse);
                 }
-                else if (_bytes >= maxBytes)
+                else if (Silo.Bytes >= maxBytes)
                 {
                     throw new EtcdException(EtcdError.TooManyRequests);
                 }
@@ -167,7 +174,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
 
     internal void EndReading(ResponseReservation reservation)
     {
-        lock (_gate)
+        lock (Silo.Gate)
         {
             if (reservation.ReadingWeight > 0)
             {
@@ -179,11 +186,11 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
 
     public void Release(ResponseReservation reservation)
     {
-        lock (_gate)
+        lock (Silo.Gate)
         {
             reservation.IsDisposed = true;
             Collect(reservation.EncodedKeyValues?.HeldBytes ?? reservation.Copies * reservation.Bytes);
-            _bytes -= reservation.Copies * reservation.Bytes;
+            Charge(-reservation.Copies * reservation.Bytes);
             reservation.Bytes = 0;
             EndReading(reservation);
             AdmitWaiting();
@@ -196,28 +203,42 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     /// </summary>
     private void Collect(long bytes)
     {
-        _garbage += bytes;
-        if (_garbage >= maxBytes / 2)
+        Silo.Garbage += bytes;
+        if (Silo.Garbage >= maxBytes / 2)
         {
-            _garbage = 0;
+            Silo.Garbage = 0;
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
         }
     }
 
     private void AdmitWaiting()
     {
-        while (HasSpace && _waiting.First is { } first)
+        var next = Silo.Waiting.First;
+        while (HasSiloSpace && next is { } node)
         {
-            _waiting.RemoveFirst();
-            Admit(first.Value.Reservation);
-            first.Value.Admitted.SetResult();
+            next = node.Next;
+            var budget = (ResponseBudget)node.Value.Reservation.Budget;
+            if (budget.HasSpace)
+            {
+                Silo.Waiting.Remove(node);
+                budget._waiting--;
+                budget.Admit(node.Value.Reservation);
+                node.Value.Admitted.SetResult();
+            }
         }
+    }
+
+    private void Charge(long bytes)
+    {
+        _bytes += bytes;
+        Silo.Bytes += bytes;
     }
 
     private void SetWeight(ResponseReservation reservation, int weight)
     {
         _reading += weight - reservation.ReadingWeight;
-        _unlimited += (weight / PagesPerResponse) - (reservation.ReadingWeight / PagesPerResponse);
+        Silo.Reading += weight - reservation.ReadingWeight;
+        Silo.Unlimited += (weight / PagesPerResponse) - (reservation.ReadingWeight / PagesPerResponse);
         reservation.ReadingWeight = weight;
     }
 
@@ -225,22 +246,35 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     {
         SetWeight(reservation, reservation.IsPage ? 1 : PagesPerResponse);
         _largeCount++;
-        _bytes += reservation.Copies * SmallBytes;
+        Charge(reservation.Copies * SmallBytes);
         reservation.Bytes = SmallBytes;
     }
 
     private void CancelWait(LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> node, CancellationToken cancellationToken)
     {
-        lock (_gate)
+        lock (Silo.Gate)
         {
             if (node.List is null)
             {
                 return;
             }
 
-            _waiting.Remove(node);
+            Silo.Waiting.Remove(node);
+            _waiting--;
         }
 
         node.Value.Admitted.SetCanceled(cancellationToken);
+    }
+
+    // What the budgets of a silo's stores share. The lock also guards their own figures.
+    private sealed class Totals
+    {
+        public readonly Lock Gate = new();
+        public readonly Stack<byte[]> Chunks = new();
+        public readonly LinkedList<(ResponseReservation Reservation, TaskCompletionSource Admitted)> Waiting = [];
+        public long Bytes;
+        public int Reading;
+        public int Unlimited;
+        public long Garbage;
     }
 }

@@ -1,5 +1,6 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Placement;
+using Granary.Grains.Stores;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
@@ -21,6 +22,7 @@ namespace Granary.Grains.Leases;
 internal sealed class LeaseGrain(
     Replica replica,
     ICommitLog log,
+    StoreGrainFactory grains,
     RangeWriters writers,
     ILeadership leadership,
     KeyRangeOptions options,
@@ -39,8 +41,8 @@ internal sealed class LeaseGrain(
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
-        (_term, var slot) = LeaseGrainKey.Parse(this.GetPrimaryKeyString());
-        _writes = new LeaseWrites(replica, GrainFactory, writers, _term, _timers);
+        (_term, var slot) = LeaseGrainKey.Parse(StoreGrainKey.WithoutStore(this.GetGrainId()));
+        _writes = new LeaseWrites(replica, grains, writers, _term, _timers);
         _tracker = new LeaseTracker(slot, options.LeaseCheckpoints, replica, _writes, _timers, clock.Time, metrics);
         _tracker.TrackAll();
         _expiry = new LeaseExpiry(_timers, _tracker, _writes, log, clock.Time, metrics, logger).Run(IsCurrentTerm, DeactivateOnIdle, _deactivating.Token);

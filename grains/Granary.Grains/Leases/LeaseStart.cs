@@ -1,3 +1,4 @@
+using Granary.Grains.Placement;
 using Granary.Replication.Roles;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -8,7 +9,7 @@ namespace Granary.Grains.Leases;
 /// Activates the lease grains when this silo becomes the leader. They must not wait for a caller, because the stored leases start to expire
 /// from that moment.
 /// </summary>
-internal sealed partial class LeaseStart(IGrainFactory grains, ILeadership leadership, ILogger<LeaseStart> logger) : BackgroundService
+internal sealed partial class LeaseStart(StoreGrainFactory grains, ILeadership leadership, ILogger<LeaseStart> logger) : BackgroundService
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 

@@ -1,5 +1,6 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.CrossRange;
+using Granary.Grains.Placement;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -17,7 +18,7 @@ namespace Granary.Grains.Leases;
 /// <param name="writers">The writers of this silo's ranges.</param>
 /// <param name="term">The leader's term.</param>
 /// <param name="timers">The timers, from which each revoked lease is removed, whichever caller revoked it.</param>
-internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWriters writers, long term, LeaseTimers timers)
+internal sealed class LeaseWrites(Replica replica, StoreGrainFactory grains, RangeWriters writers, long term, LeaseTimers timers)
 {
     private readonly Dictionary<long, Task<LeaseRevokeResponse>> _running = [];
 

@@ -1,4 +1,5 @@
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Placement;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Policies;
@@ -15,7 +16,8 @@ namespace Granary.Grains.Maintenance;
 /// revision, to a fixed number of revisions before the current one.
 /// </summary>
 public sealed partial class AutoCompaction(
-    Replica replica, ILeadership leadership, IGrainFactory grains, AutoCompactionOptions options, TimeProvider time, ILogger<AutoCompaction> logger) : BackgroundService
+    Replica replica, ILeadership leadership, StoreGrainFactory grains, AutoCompactionOptions options, TimeProvider time,
+    ILogger<AutoCompaction> logger) : BackgroundService
 {
     private const int SamplesPerInterval = 10;
 

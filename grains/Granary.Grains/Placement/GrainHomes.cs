@@ -1,4 +1,6 @@
+using System.Collections.Concurrent;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Stores;
 using Granary.Replication.Roles;
 using Orleans.Runtime;
 
@@ -10,16 +12,23 @@ namespace Granary.Grains.Placement;
 /// </summary>
 internal sealed class GrainHomes(ILeadership leadership, ILocalSiloDetails silo)
 {
-    /// <summary>The leader's silo for the term in a grain's key; null if that term is unknown or over.</summary>
+    private readonly ConcurrentDictionary<ulong, ILeadership> _stores = new() { [0] = leadership };
+
+    /// <summary>Locates a named store's grains, until it is removed.</summary>
+    public void Add(ulong store, ILeadership ofStore) => _stores[store] = ofStore;
+
+    public void Remove(ulong store) => _stores.TryRemove(store, out _);
+
+    /// <summary>The leader's silo for the store and the term in a grain's key; null if that term is unknown or over.</summary>
     public SiloAddress? OfTerm(GrainId grain)
     {
-        var leader = leadership.Leader;
-        return leader.Term != KeyRangeGrainKey.Term(grain.Key.ToString()!) ? null
+        var leader = _stores.GetValueOrDefault(StoreGrainKey.Store(grain.Key.ToString()))?.Leader;
+        return leader is null || leader.Term != KeyRangeGrainKey.Term(StoreGrainKey.WithoutStore(grain)) ? null
             : leader.IsLocal ? silo.SiloAddress
             : leader.Silo.Length > 0 ? SiloAddress.FromParsableString(leader.Silo)
             : null;
     }
 
     /// <summary>The silo that a grain's key names.</summary>
-    public static SiloAddress OfSilo(GrainId grain) => SiloAddress.FromParsableString(grain.Key.ToString()!);
+    public static SiloAddress OfSilo(GrainId grain) => SiloAddress.FromParsableString(StoreGrainKey.WithoutStore(grain));
 }

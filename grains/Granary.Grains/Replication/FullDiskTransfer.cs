@@ -11,7 +11,7 @@ namespace Granary.Grains.Replication;
 /// writes.
 /// </summary>
 internal sealed partial class FullDiskTransfer(
-    RoleLoop roles, OtherReplicas replicas, ISiloStatusOracle silos, TimeProvider time, ILogger<FullDiskTransfer> logger) : BackgroundService
+    RoleLoop roles, OtherReplicas replicas, ReplicaSilos silos, TimeProvider time, ILogger<FullDiskTransfer> logger) : BackgroundService
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(1);
@@ -36,8 +36,8 @@ internal sealed partial class FullDiskTransfer(
 
     private async Task TransferLeadership(CancellationToken stoppingToken)
     {
-        var candidates = await Task.WhenAll(silos.GetApproximateSiloStatuses(onlyActive: true).Keys
-            .Where(address => !address.Equals(silos.SiloAddress))
+        var candidates = await Task.WhenAll(silos.Active
+            .Where(address => !address.Equals(silos.Local))
             .Select(
                 address => replicas.Invoke(
                     address.ToParsableString(), static (replica, token) => replica.Successor(token), ResponseTimeout, stoppingToken)));

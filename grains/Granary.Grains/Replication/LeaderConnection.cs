@@ -14,7 +14,7 @@ public sealed class LeaderConnection
     // Longer than a silo takes to close a silent connection, and than the gaps between failed probes while every second response is lost.
     private static readonly TimeSpan LossPeriod = TimeSpan.FromSeconds(20);
 
-    private readonly ConcurrentDictionary<EndPoint, LastSeen> _failures = new();
+    private readonly ConcurrentDictionary<LeaderConnection, byte> _ofNamedStores = new();
     private readonly Lock _gate = new();
     private volatile Link? _link;
 
@@ -23,6 +23,18 @@ public sealed class LeaderConnection
 
     /// <summary>Ends the waits on a closed connection. By default they continue on the thread pool, not on the caller's thread.</summary>
     internal Action<CancellationTokenSource> Cancel { get; init; } = static broken => _ = broken.CancelAsync();
+
+    private ConcurrentDictionary<EndPoint, LastSeen> Failures { get; init; } = new();
+
+    /// <summary>Returns the tracker for another store's leader, which the same connections between the silos reach.</summary>
+    /// <param name="closed">Canceled when that store has closed.</param>
+    public LeaderConnection ForStore(CancellationToken closed)
+    {
+        var other = new LeaderConnection { Failures = Failures };
+        _ofNamedStores[other] = 0;
+        closed.Register(() => _ofNamedStores.TryRemove(other, out _));
+        return other;
+    }
 
     /// <summary>Returns a token for the next call, which is canceled when the term is over or a connection closes.</summary>
     public CancellationToken TokenOf(Leader leader)
@@ -56,7 +68,7 @@ public sealed class LeaderConnection
 
     /// <summary>Whether a call that has waited for the given time, or its response, may have been lost.</summary>
     public bool MayHaveLost(Leader leader, TimeSpan waited) =>
-        leader.Silo.Length > 0 && _failures.TryGetValue(EndPointOf(leader.Silo), out var failure) && failure.IsWithin(waited + LossPeriod);
+        leader.Silo.Length > 0 && Failures.TryGetValue(EndPointOf(leader.Silo), out var failure) && failure.IsWithin(waited + LossPeriod);
 
     public void OnProbeFailed(string silo) => RecordFailure(EndPointOf(silo));
 
@@ -67,11 +79,16 @@ public sealed class LeaderConnection
         {
             Cancel(link.Broken);
         }
+
+        foreach (var (other, _) in _ofNamedStores)
+        {
+            other.OnClosed(silo);
+        }
     }
 
     private static IPEndPoint EndPointOf(string silo) => SiloAddress.FromParsableString(silo).Endpoint;
 
-    private void RecordFailure(EndPoint silo) => _failures.GetOrAdd(silo, static (_, time) => new LastSeen(time), Time).Mark();
+    private void RecordFailure(EndPoint silo) => Failures.GetOrAdd(silo, static (_, time) => new LastSeen(time), Time).Mark();
 
     private sealed record Link(Leader Leader, CancellationTokenSource Broken);
 }

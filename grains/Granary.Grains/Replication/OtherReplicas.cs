@@ -1,9 +1,10 @@
+using Granary.Grains.Placement;
 using Orleans.Runtime;
 
 namespace Granary.Grains.Replication;
 
 /// <summary>Queries the replicas of silos, any of which may be dead or slow.</summary>
-public sealed class OtherReplicas(IGrainFactory grains)
+public sealed class OtherReplicas(StoreGrainFactory grains)
 {
     /// <summary>Returns the response of a silo's replica, or the type's default value if it does not respond in time.</summary>
     /// <param name="silo">The silo's address.</param>

@@ -7,7 +7,7 @@ namespace Granary.Grains.Replication;
 
 /// <summary>Compares the replicas of all silos at one revision.</summary>
 public sealed partial class ReplicaComparison(
-    Replica replica, ILeadership leadership, OtherReplicas replicas, ISiloStatusOracle silos, ILogger<ReplicaComparison> logger)
+    Replica replica, ILeadership leadership, OtherReplicas replicas, ReplicaSilos silos, ILogger<ReplicaComparison> logger)
 {
     /// <summary>
     /// Returns the members whose replica differs from the majority at this silo's revision. A member that does not respond is not compared.
@@ -17,8 +17,8 @@ public sealed partial class ReplicaComparison(
     public async Task<(long Revision, IReadOnlyList<ulong> Members)> Differing(TimeSpan timeout, CancellationToken cancellationToken)
     {
         var revision = replica.State.Revision;
-        var leader = leadership.Leader is { IsLocal: false, Silo: var silo } ? silo : silos.SiloAddress.ToParsableString();
-        var asked = silos.GetApproximateSiloStatuses(onlyActive: true).Keys
+        var leader = leadership.Leader is { IsLocal: false, Silo: var silo } ? silo : silos.Local.ToParsableString();
+        var asked = silos.Active
             .Select(static address => address.ToParsableString())
             .OrderBy(address => address != leader)
             .Select(address => replicas.Invoke(address, (replica, token) => replica.HashAt(revision, token), timeout, cancellationToken));

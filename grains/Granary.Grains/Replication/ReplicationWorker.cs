@@ -1,4 +1,5 @@
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Placement;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
@@ -12,7 +13,7 @@ namespace Granary.Grains.Replication;
 /// database instead if the leader no longer has them in memory, or is unreachable.
 /// </summary>
 internal sealed partial class ReplicationWorker(
-    IGrainFactory grains, ILeadership leadership, LeaderConnection connection, IRecordRelay replication, Replica replica,
+    StoreGrainFactory grains, ILeadership leadership, LeaderConnection connection, IRecordRelay replication, Replica replica,
     ILogger<ReplicationWorker> logger) : BackgroundService
 {
     private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(50);

@@ -1,10 +1,11 @@
+using Granary.Grains.Placement;
 using Granary.Streams.Delivery;
 using Orleans.Runtime;
 
 namespace Granary.Grains.Subscriptions;
 
 /// <summary>Calls all silos that deliver durable subscriptions, any of which may be dead or of an earlier release.</summary>
-public sealed class DeliveringSilos(IGrainFactory grains, IClusterMembershipService membership, IClusterManifestProvider manifests)
+public sealed class DeliveringSilos(StoreGrainFactory grains, IClusterMembershipService membership, IClusterManifestProvider manifests)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
     private static readonly GrainType AdminType = GrainType.Create(SubscriptionAdminGrain.TypeName);
@@ -17,6 +18,11 @@ public sealed class DeliveringSilos(IGrainFactory grains, IClusterMembershipServ
     {
         List<(string Member, Task<T> Response)> calls = [];
         List<string> missing = [];
+        if (!grains.IsOfDefaultStore)
+        {
+            return ([], missing);
+        }
+
         foreach (var silo in membership.CurrentSnapshot.Members.Values.Where(static silo => silo.Status == SiloStatus.Active))
         {
             var manifest = manifests.Current.Silos.GetValueOrDefault(silo.SiloAddress);

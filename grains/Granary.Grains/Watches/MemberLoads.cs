@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Placement;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Usage;
@@ -8,7 +9,7 @@ namespace Granary.Grains.Watches;
 
 /// <summary>Collects the load of this member.</summary>
 public sealed class MemberLoads(
-    RequestSamples requests, WatchStreams streams, IGrainFactory grains, ILocalSiloDetails silo, KeyRangeOptions options)
+    RequestSamples requests, WatchStreams streams, StoreGrainFactory grains, ILocalSiloDetails silo, KeyRangeOptions options)
 {
     private const int MaxWatchers = 4096;
 

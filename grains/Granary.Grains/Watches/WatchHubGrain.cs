@@ -9,6 +9,7 @@ using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Feed;
 using Granary.Streams;
 using Granary.Streams.Reading;
+using Granary.Streams.Subscribers;
 using Microsoft.Extensions.Logging;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;
@@ -34,6 +35,7 @@ internal sealed partial class WatchHubGrain(
     ILeadership leadership,
     WatchStreams streams,
     ILocalSiloDetails silo,
+    WatchSubscriber subscriber,
     WatchMetrics metrics,
     ILogger<WatchHubGrain> logger)
     : Grain, IWatchHubGrain, IAsyncBatchObserver<Commit>, ICommitFilter
@@ -54,6 +56,9 @@ internal sealed partial class WatchHubGrain(
     {
         _catchUp = new CatchUpLoop(_hub.FanOut, replica, exception => Log.PassFailed(logger, exception), PublishPosition);
         PublishPosition();
+
+        // The provider serves all stores, and finds this one's commits through the calling grain.
+        GrainContext.SetComponent(subscriber);
         var commits = this.GetStreamProvider(CommitStream.ProviderName).GetStream<Commit>(CommitStream.WatchesOf(silo.SiloAddress));
         _subscription = await commits.SubscribeAsync(this, new RevisionToken(_hub.Position + 1));
         this.RegisterGrainTimer(Check, CheckInterval, CheckInterval);

@@ -14,11 +14,19 @@ namespace Granary.Api.Audit;
 /// <param name="Trace">The trace id, or null.</param>
 internal readonly record struct AuditEntry(string Method, string? User, string Peer, IMessage? Request, EtcdError? Error, string? Trace)
 {
+    /// <summary>The named store that served the call; null for the default store.</summary>
+    public string? Store { get; init; }
+
     public void WriteTo(Utf8JsonWriter json, DateTimeOffset time)
     {
         json.WriteStartObject();
         json.WriteString("time", time.UtcDateTime);
         json.WriteString("method", Method);
+        if (Store is not null)
+        {
+            json.WriteString("store", Store);
+        }
+
         if (User is not null)
         {
             json.WriteString("user", User);

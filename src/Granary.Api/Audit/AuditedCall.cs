@@ -7,7 +7,7 @@ using Grpc.Core;
 namespace Granary.Api.Audit;
 
 /// <summary>Records one call in the audit log before its response is sent, if it may write, is a login, or was denied.</summary>
-internal sealed partial class AuditedCall(AuditLog log, ILogger logger, CallContext call, IMessage? request, string? user)
+internal sealed partial class AuditedCall(AuditLog log, ILogger logger, CallContext call, IMessage? request, string? user, string? store)
 {
     // Matched by message, because some services hide the status code.
     private static readonly HashSet<string> Denials =
@@ -35,7 +35,7 @@ internal sealed partial class AuditedCall(AuditLog log, ILogger logger, CallCont
 
         try
         {
-            log.Write(new AuditEntry(call.Method, user, call.Peer, request, error, call.Trace?.TraceId.ToString()));
+            log.Write(new AuditEntry(call.Method, user, call.Peer, request, error, call.Trace?.TraceId.ToString()) { Store = store });
             return null;
         }
         catch (Exception exception)

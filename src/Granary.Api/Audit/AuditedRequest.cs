@@ -32,7 +32,7 @@ internal static class AuditedRequest
         AuthUserAddRequest or AuthUserDeleteRequest or AuthUserChangePasswordRequest or AuthUserGrantRoleRequest or AuthUserRevokeRoleRequest => true,
         AuthRoleAddRequest or AuthRoleDeleteRequest or AuthRoleGrantPermissionRequest or AuthRoleRevokePermissionRequest => true,
         RangeSplitRequest or RangeMergeRequest or LimitSetRequest or LimitRemoveRequest or SubscriptionSkipRequest => true,
-        _ => false,
+        _ => AuditedStoreRequest.MayWrite(request),
     };
 
     public static void Write(Utf8JsonWriter json, IMessage request)
@@ -148,6 +148,9 @@ internal static class AuditedRequest
                 break;
             case LimitRemoveRequest remove:
                 WriteLimit(json, LimitRules.SubjectOf(remove));
+                break;
+            default:
+                AuditedStoreRequest.Write(json, request);
                 break;
         }
     }

@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using Granary.Grains.Identity;
+using Granary.Grains.Placement;
+using Granary.Grains.Replication;
 using Orleans.Runtime;
 
 namespace Granary.Api.Identity;
@@ -8,7 +10,7 @@ namespace Granary.Api.Identity;
 /// Sends each simple token to the other members before its user receives it, so that it is valid on all of them. A member that is unreachable or
 /// joins later rejects the token, and the client then logs in again.
 /// </summary>
-internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle silos, ILocalSiloDetails silo)
+internal sealed class SessionSharing(StoreGrainFactory grains, ReplicaSilos silos)
 {
     // The silo of a member that is down stays active. After this many failures in a row, logins do not wait for it until it responds.
     private const int MaxFailures = 3;
@@ -19,14 +21,14 @@ internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle sil
 
     public async Task Share(Session session)
     {
-        var active = silos.GetApproximateSiloStatuses(onlyActive: true).Keys;
+        var active = silos.Active;
         foreach (var retired in _failures.Keys.Except(active))
         {
             _failures.TryRemove(retired, out _);
         }
 
         var awaited = new List<Task>();
-        foreach (var other in active.Where(other => !other.Equals(silo.SiloAddress)))
+        foreach (var other in active.Where(other => !other.Equals(silos.Local)))
         {
             // A call ends within its timeout, and cannot fail.
             var sending = Send(other, session);

@@ -29,7 +29,7 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
     {
         if (mustBeCurrent)
         {
-            return [.. (await OrTimeout(directory.Refresh())).Select(AsEtcd)];
+            return [.. (await EngineErrors.Map(directory.Refresh())).Select(AsEtcd)];
         }
 
         if (roles.Leadership.IsLeaderAlive)
@@ -46,22 +46,24 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
         return [.. responses.Where(static response => response.Index is not null).Select(static response => (response.Id, response.Index!.Value))];
     }
 
-    public async Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner) => AsEtcd(await OrTimeout(registry.Add(peerUrls, isLearner ? options.MaxLearners : null)));
+    public async Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner) =>
+        AsEtcd(await EngineErrors.Map(registry.Add(peerUrls, isLearner ? options.MaxLearners : null)));
 
-    public Task SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls, Caller caller) => OrTimeout(registry.SetPeerUrls(id, peerUrls));
+    public Task SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls, Caller caller) => EngineErrors.Map(registry.SetPeerUrls(id, peerUrls));
 
     public async Task Promote(ulong id, CancellationToken cancellationToken)
     {
-        var learner = (await OrTimeout(registry.List())).FirstOrDefault(member => member.Id == id && member.IsLearner);
+        var learner = (await EngineErrors.Map(registry.List())).FirstOrDefault(member => member.Id == id && member.IsLearner);
         EtcdException.ThrowIf(learner is null || await AppliedIndex(learner, cancellationToken) >= InSync * replica.State.AppliedIndex ? null : EtcdError.LearnerNotReady);
-        await OrTimeout(registry.Promote(id));
+        await EngineErrors.Map(registry.Promote(id));
     }
 
-    public Task Remove(ulong id) => OrTimeout(registry.Remove(id));
+    public Task Remove(ulong id) => EngineErrors.Map(registry.Remove(id));
 
     public async Task TransferLeadership(ulong id, CancellationToken cancellationToken)
     {
-        var target = (await OrTimeout(registry.List())).FirstOrDefault(member => member.Id == id && !member.IsLearner && member.Silo.Length > 0)
+        var target = (await EngineErrors.Map(registry.List()))
+            .FirstOrDefault(member => member.Id == id && !member.IsLearner && member.Silo.Length > 0)
             ?? throw new EtcdException(EtcdError.BadLeaderTransferee);
 
         // The leader resigns only for a member that is running and has disk space.
@@ -73,22 +75,6 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
 
     private static Member AsEtcd(RegisteredMember member) =>
         new() { ID = member.Id, Name = member.Name, PeerURLs = { member.PeerUrls }, ClientURLs = { member.ClientUrls }, IsLearner = member.IsLearner };
-
-    private static async Task<T> OrTimeout<T>(Task<T> request)
-    {
-        try
-        {
-            return await request;
-        }
-        catch (EngineUnavailableException)
-        {
-            throw new EtcdException(EtcdError.Timeout);
-        }
-        catch (EngineFailedException)
-        {
-            throw new EtcdException(EtcdError.Stopped);
-        }
-    }
 
     private async Task<long?> AppliedIndex(RegisteredMember member, CancellationToken cancellationToken) => member.Silo.Length == 0
         ? null

@@ -20,6 +20,7 @@ internal static class EtcdServices
         Protos.Admin.KeyspaceAdmin.Descriptor,
         Protos.Admin.BackupAdmin.Descriptor,
         Protos.Admin.StreamAdmin.Descriptor,
+        Protos.Admin.StoreAdmin.Descriptor,
         Protos.Admin.Identities.Descriptor,
         Grpc.Health.V1.Health.Descriptor,
         Grpc.Reflection.V1Alpha.ServerReflection.Descriptor,

@@ -26,6 +26,7 @@ internal sealed class RpcMethods
         KeyspaceAdminService admin,
         BackupAdminService backup,
         StreamAdminService streams,
+        StoreAdminService stores,
         IdentityService identity)
     {
         All =
@@ -101,6 +102,17 @@ internal sealed class RpcMethods
             Unary<SubscriptionListRequest, SubscriptionListResponse>(
                 StreamAdmin.Descriptor, "SubscriptionList", streams.SubscriptionList, MethodRules.OnLearner),
             Unary<SubscriptionSkipRequest, SubscriptionSkipResponse>(StreamAdmin.Descriptor, "SubscriptionSkip", streams.SubscriptionSkip),
+
+            Unary<StoreCreateRequest, StoreCreateResponse>(StoreAdmin.Descriptor, "StoreCreate", stores.StoreCreate),
+            Unary<StoreUploadRequest, StoreUploadResponse>(StoreAdmin.Descriptor, "StoreUpload", stores.StoreUpload),
+            Unary<StoreListRequest, StoreListResponse>(StoreAdmin.Descriptor, "StoreList", stores.StoreList),
+            Unary<StoreSetRequest, StoreSetResponse>(StoreAdmin.Descriptor, "StoreSet", stores.StoreSet),
+            Unary<StoreDeleteRequest, StoreDeleteResponse>(StoreAdmin.Descriptor, "StoreDelete", stores.StoreDelete),
+            Unary<StoreUndeleteRequest, StoreUndeleteResponse>(StoreAdmin.Descriptor, "StoreUndelete", stores.StoreUndelete),
+            Unary<StoreMoveRequest, StoreMoveResponse>(StoreAdmin.Descriptor, "StoreMove", stores.StoreMove),
+            Unary<StoreDrainRequest, StoreMoveResponse>(StoreAdmin.Descriptor, "StoreDrain", stores.StoreDrain),
+            Unary<StoreRebalanceRequest, StoreMoveResponse>(StoreAdmin.Descriptor, "StoreRebalance", stores.StoreRebalance),
+            Unary<StoreRecoverRequest, StoreRecoverResponse>(StoreAdmin.Descriptor, "StoreRecover", stores.StoreRecover),
 
             Unary<WhoAmIRequest, WhoAmIResponse>(Identities.Descriptor, "WhoAmI", identity.WhoAmI, MethodRules.OnLearner),
         ];

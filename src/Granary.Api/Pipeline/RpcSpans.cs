@@ -33,6 +33,7 @@ internal sealed class RpcSpans(Callers callers, ApiOptions options)
             span.SetTag("rpc.system", "grpc")
                 .SetTag("rpc.service", call.Method[1..slash])
                 .SetTag("rpc.method", call.Method[(slash + 1)..])
+                .SetTag("granary.store", options.StoreName)
                 .SetTag("user.name", callers.NameOf(call))
                 .SetTag("client.address", call.RemoteEndPoint?.Address.ToString())
                 .SetTag("granary.request.bytes", request?.CalculateSize());

@@ -75,6 +75,7 @@ internal static class ApiRegistration
         services.AddSingleton<KeyspaceAdminService>();
         services.AddSingleton<BackupAdminService>();
         services.AddSingleton<StreamAdminService>().AddSingleton<DeliveringSilos>();
+        services.AddSingleton<StoreAdminService>();
         services.AddSingleton<IdentityService>();
     }
 }

@@ -4,6 +4,7 @@ using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Leases;
+using Granary.Grains.Placement;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -19,7 +20,9 @@ namespace Granary.Api.Routing;
 /// Routes a request to its grain by the range map and the lease slots. Reader grains are local to this silo; the others belong to the leader's term. The
 /// map may be out of date: a range that has been split or merged passes its writes on.
 /// </summary>
-internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, KeyReads keys, Replica replica, IClusterMembershipService membership, ILocalSiloDetails silo)
+internal sealed class GrainRouter(
+    StoreGrainFactory grains, RangeWriters writers, KeyReads keys, Replica replica, IClusterMembershipService membership,
+    ILocalSiloDetails silo)
 {
     private const string RangeTag = "granary.range";
 
@@ -134,7 +137,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
     }
 
     // A range's references are created on first use, so that idle ranges cost nothing.
-    private sealed class Route(IGrainFactory grains, RangeWriters writers, long term, RangeMap map)
+    private sealed class Route(StoreGrainFactory grains, RangeWriters writers, long term, RangeMap map)
     {
         private readonly IRangeWriter?[] _own = new IRangeWriter?[map.Count];
         private readonly IRangeWriter?[] _remote = new IRangeWriter?[map.Count];

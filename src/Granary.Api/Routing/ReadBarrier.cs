@@ -1,4 +1,5 @@
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Placement;
 using Granary.Grains.Replication;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Errors;
@@ -14,7 +15,7 @@ namespace Granary.Api.Routing;
 /// read index request to the leader. A read that arrives while a request is in flight waits for the next one.
 /// </summary>
 internal sealed class ReadBarrier(
-    ILeadership leadership, LeaderConnection connection, LeaderResponses responses, ICommitLog log, IGrainFactory grains,
+    ILeadership leadership, LeaderConnection connection, LeaderResponses responses, ICommitLog log, StoreGrainFactory grains,
     ApiOptions options)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);

@@ -28,7 +28,7 @@ internal sealed class ClusterQuota(
     {
         get
         {
-            long? largest = leadership.IsLearner ? null : options.QuotaBackendBytes;
+            long? largest = leadership.IsLearner ? null : options.StoreQuota?.Invoke() ?? options.QuotaBackendBytes;
             lock (_gate)
             {
                 foreach (var voter in OtherVoters)
@@ -60,7 +60,9 @@ internal sealed class ClusterQuota(
         }
     }
 
-    private IEnumerable<RegisteredMember> OtherVoters => members.LastKnown.Where(member => member.Id != local.Id && !member.IsLearner);
+    // Those that may have another quota.
+    private IEnumerable<RegisteredMember> OtherVoters =>
+        options.StoreQuota is not null ? [] : members.LastKnown.Where(member => member.Id != local.Id && !member.IsLearner);
 
     /// <summary>Learns the quotas of all voters that are up, including those that have only just started.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">The current members are not known.</exception>
@@ -77,7 +79,7 @@ internal sealed class ClusterQuota(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using var timer = new PeriodicTimer(Interval, CoarseClock.For(options.Time));
-        while (await timer.WaitForNextTickAsync(stoppingToken))
+        while (options.StoreQuota is null && await timer.WaitForNextTickAsync(stoppingToken))
         {
             await AskUnknown().WaitAsync(stoppingToken);
         }

@@ -61,6 +61,14 @@ public sealed record BackupUrl
         return new BackupUrl(isRelative ? directory : text) { Directory = directory, IsRelative = isRelative };
     }
 
+    /// <summary>The location of a named store's backup. The name needs no escaping.</summary>
+    public BackupUrl OfStore(string name)
+    {
+        var parts = Directory is null ? _text.Split('?', 2) : [Directory];
+        parts[0] = $"{parts[0].TrimEnd('/')}/stores/{name}";
+        return Parse(string.Join('?', parts));
+    }
+
     /// <summary>Creates the client, which connects on the first request.</summary>
     public IBackupTarget Open() => Directory is null ? new S3Target(this) : new DirectoryTarget(Directory);
 

@@ -20,6 +20,7 @@ internal sealed class DataDirectory
     private const string LogName = "log";
     private const string RaftName = "raft";
     private const string StoreName = "store";
+    private const string NamedStoresName = "stores";
     private const string MigrationName = "migration";
     private const string CertificatesName = "certificates";
     // Marks the directory of a cluster member, whose log is in the shared database.
@@ -33,6 +34,7 @@ internal sealed class DataDirectory
     private static readonly string[] OwnPatterns =
     [
         LogName, RaftName, RaftName + ".*", StoreName, MigrationName, SharedLogMark, CertificatesName, DirectoryLock.FileName, UnfinishedMark, ProbeName, SnapshotExport.TemporaryFiles,
+        NamedStoresName,
         "lost+found", ".nfs*", "core", "core.*",
     ];
 
@@ -86,6 +88,9 @@ internal sealed class DataDirectory
     }
 
     public static RaftDirectory RaftIn(string path) => new(System.IO.Path.Combine(System.IO.Path.GetFullPath(path), RaftName));
+
+    /// <summary>The directory that has a data directory for each replica of a named store.</summary>
+    public static string NamedStoresIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), NamedStoresName);
 
     /// <summary>The directory of the server's self-signed certificates.</summary>
     public static string CertificatesIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), CertificatesName);

@@ -26,6 +26,9 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
 
     public DataDirectory Directory => directory;
 
+    /// <summary>The block cache of the named stores; null for the default store.</summary>
+    public SharedBlockCache? SharedBlocks { get; init; }
+
     /// <summary>The replica, once it is open.</summary>
     public Replica? Replica { get; private set; }
 
@@ -61,6 +64,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
             MaxOpenFiles = ProcessLimits.FilesForStore,
             CompactsImmediately = !RocksStore.IsIn(directory.Store),
         };
+        _storeOptions = SharedBlocks is null ? _storeOptions : _storeOptions.AmongMany(SharedBlocks);
         return _store = new RocksStore(_storeOptions);
     }
 

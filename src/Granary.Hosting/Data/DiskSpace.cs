@@ -19,9 +19,6 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     // Several temporary files grow concurrently, each by less than 1 MiB between checks.
     private const long TemporaryMarginBytes = 32L << 20;
 
-    // Every write checks the space, so the measurement is cached.
-    private static readonly TimeSpan MaxAge = TimeSpan.FromMilliseconds(10);
-
     private ImmutableDictionary<IStore, Func<long>> _stores = ImmutableDictionary<IStore, Func<long>>.Empty;
     private long _measuredAt = long.MinValue;
     private volatile DiskCapacity _space = DiskCapacity.Writes;
@@ -31,6 +28,9 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     public void Add(IStore store, Func<long> borrowedBytes) => ImmutableInterlocked.TryAdd(ref _stores, store, borrowedBytes);
 
     public void Remove(IStore store) => ImmutableInterlocked.TryRemove(ref _stores, store, out _);
+
+    // Every write checks the space, so the measurement is cached. It queries each store, so with more of them it is cached for longer.
+    private TimeSpan MaxAge => TimeSpan.FromMilliseconds(8 + (2 * Math.Max(1, _stores.Count)));
 
     public DiskCapacity Capacity()
     {
@@ -59,11 +59,29 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     // The free space beyond the reserve for the log and for flushes.
     private long SpareBytes => DiskLogFiles.FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - UnflushedBytes;
 
-    private long UnflushedBytes => _stores.Sum(static store => store.Key.UnflushedBytes);
+    private long UnflushedBytes => Sum(static store => store.Key.UnflushedBytes);
 
-    private long StoredBytes => _stores.Sum(static store => store.Key.SizeBytes);
+    private long StoredBytes => Sum(static store => store.Key.SizeBytes);
 
-    private long BorrowedBytes => _stores.Sum(static store => store.Value());
+    private long BorrowedBytes => Sum(static store => store.Value());
+
+    private long Sum(Func<KeyValuePair<IStore, Func<long>>, long> measure)
+    {
+        var sum = 0L;
+        foreach (var store in _stores)
+        {
+            try
+            {
+                sum += measure(store);
+            }
+            catch (ObjectDisposedException)
+            {
+                // That store has just closed, which must not fail the write of another.
+            }
+        }
+
+        return sum;
+    }
 
     // The store's size is queried only when it matters.
     private bool CanRewrite(long spareBytes) => spareBytes >= MaxRewriteBytes || spareBytes >= StoredBytes;

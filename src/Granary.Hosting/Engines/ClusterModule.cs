@@ -22,16 +22,12 @@ internal abstract class ClusterModule(ServerContext server, PeerNetwork network)
 
     public override void AddStoreServices(IServiceCollection services)
     {
-        // Starts after the silo, and before the client ports open.
-        services.AddHostedService<ClusterJoin>();
-        services.AddSingleton<MemberDirectory>().AddHostedService(static provider => provider.GetRequiredService<MemberDirectory>());
+        AddReplication(services);
         services.AddSingleton<PeerProbes>().AddHostedService(static provider => provider.GetRequiredService<PeerProbes>());
         services.AddSingleton<PeerMetrics>().AddSingleton<PeerTraffic>();
-        services.AddSingleton(new CorruptionCheckOptions(Options.CorruptCheckTime));
         services.AddSingleton<IMembers, ClusterMembers>();
         services.AddSingleton(provider => CreateSiloMiddleware(provider.GetRequiredService<PeerTraffic>()));
         services.AddSingleton(new GrainDemand(_engine.WaitForApplication()));
-        services.AddGranaryReplication(_roles, _engine);
         if (Server.FailsOverGrains)
         {
             services.AddSingleton(provider => ActivatorUtilities.CreateInstance<ExitedSilos>(provider, Options.Engine == Engine.Postgres));
@@ -49,6 +45,16 @@ internal abstract class ClusterModule(ServerContext server, PeerNetwork network)
         _engine.AddMembershipTable(services);
     }
 
+    /// <summary>Adds what every replicated store has. The default store's other services look after the silo.</summary>
+    protected void AddReplication(IServiceCollection services)
+    {
+        // Starts after the silo, and before the client ports open.
+        services.AddHostedService<ClusterJoin>();
+        services.AddSingleton<MemberDirectory>().AddHostedService(static provider => provider.GetRequiredService<MemberDirectory>());
+        services.AddSingleton(new CorruptionCheckOptions(Options.CorruptCheckTime));
+        services.AddGranaryReplication(_roles, _engine);
+    }
+
     /// <summary>Opens the replica of a seeded store, and applies the log as far as it is committed.</summary>
     protected async Task<ServerStorage> Follow(
         ResourceStack resources, IClusterEngine engine, DiskReplica disk, CommitLogOptions log, CancellationToken cancellationToken)
@@ -60,7 +66,7 @@ internal abstract class ClusterModule(ServerContext server, PeerNetwork network)
         {
             OnOutdated = Server.Restart.RequestReseed,
         });
-        engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken);
+        await OwnThread.Run(() => engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken));
         _engine = engine;
         _roles = roles;
         return new ServerStorage(replica, roles.Log, roles.Leadership, disk.TemporarySpace, engine.Location) { StoreFailed = disk.Failed };

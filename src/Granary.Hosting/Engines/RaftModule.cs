@@ -1,16 +1,20 @@
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
 using Granary.Replication.Raft;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Stores;
+using Granary.Replication.Raft.Wire;
 using Granary.Settings;
 
 namespace Granary.Hosting.Engines;
 
 /// <summary>A member of a Raft cluster, with a replica.</summary>
-internal sealed class RaftModule(ServerContext server, PeerNetwork network) : ClusterModule(server, network)
+internal class RaftModule(ServerContext server, PeerNetwork network) : ClusterModule(server, network)
 {
-    private RaftEngine? _engine;
+    /// <summary>Null until Raft has started.</summary>
+    public RaftEngine? Raft { get; private set; }
 
-    public override Task<string> Failed => _engine?.Failed ?? base.Failed;
+    public override Task<string> Failed => Raft?.Failed ?? base.Failed;
 
     // Exiting would take a voter away until a supervisor restarts it.
     public override bool RestartsFailedSilo => true;
@@ -47,14 +51,29 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network) : Cl
 
         var tls = Network.LoadTls();
         var store = disk.Replica?.Store ?? disk.OpenStore();
-        var settings = RaftEngineSettings.Of(Options, directory.Raft, tls) with { FailsOverGrains = Server.FailsOverGrains };
-        _engine = resources.Add(await RaftEngine.Start(settings, Network.Port, store, Loggers, cancellationToken));
-        _engine.Observe(Server.Diagnostics.Meters);
-        _engine.Seed(store, fromScratch: false, cancellationToken);
+        var settings = Adjust(RaftEngineSettings.Of(Options, directory.Raft, tls));
+        var engine = Raft = resources.Add(await RaftEngine.Start(settings, Network.Port, store, Loggers, cancellationToken));
+        engine.Observe(Server.Diagnostics.Meters);
+        await OwnThread.Run(() => engine.Seed(store, fromScratch: false, cancellationToken));
+        if (settings.Host is null)
+        {
+            Network.Catalog.SetResult(new StoreCatalog(engine));
+        }
 
         // The engine flushes the replica itself, in every role.
-        var log = LogOptions with { InitialClusterId = _engine.ClusterId, MaxReplayBytes = long.MaxValue };
-        var storage = await Follow(resources, _engine, disk, log, cancellationToken);
-        return storage with { Location = $"{directory.Path}, member {_engine.MemberId:x} of {_engine.Location}" };
+        var log = LogOptions with { InitialClusterId = engine.ClusterId, MaxReplayBytes = long.MaxValue };
+        var storage = await Follow(resources, engine, disk, log, cancellationToken);
+        return storage with { Location = $"{directory.Path}, member {engine.MemberId:x} of {engine.Location}" };
     }
+
+    protected virtual RaftEngineOptions Adjust(RaftEngineOptions settings) => settings with
+    {
+        FailsOverGrains = Server.FailsOverGrains,
+        Hosting = new HostSettings
+        {
+            MaxStores = Options.Stores.MaxStores,
+            PortOffset = Options.Stores.PortOffset,
+            UrlPatterns = { Options.Stores.UrlPatterns },
+        },
+    };
 }

@@ -1,6 +1,7 @@
 using Granary.Hosting.Data;
 using Granary.Hosting.Logging;
 using Granary.Settings;
+using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Hosting.Lifetime;
 
@@ -17,13 +18,16 @@ internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnost
     public DiskSpace Disk { get; } =
         new(Path.GetFullPath(Options.EffectiveDataDirectory), TimeProvider.System, Diagnostics.Loggers.CreateLogger<DiskSpace>());
 
+    /// <inheritdoc cref="DiskReplica.SharedBlocks"/>
+    public SharedBlockCache? SharedBlocks { get; init; }
+
     /// <summary>Whether the silo may have other grains than Granary's. They do not follow the leader, and leave only a dead silo.</summary>
     public bool FailsOverGrains => ConfigureSilo is not null || Options.ListenOrleansUrl is not null || Options.EnableGrainDashboard;
 
     /// <summary>Locks a data directory until the resources are released, and migrates its data.</summary>
     public DiskReplica LockReplica(ResourceStack resources, DataDirectory directory, CancellationToken cancellationToken)
     {
-        var disk = resources.Add(new DiskReplica(Options, directory, Disk, Diagnostics.Loggers));
+        var disk = resources.Add(new DiskReplica(Options, directory, Disk, Diagnostics.Loggers) { SharedBlocks = SharedBlocks });
         disk.LockAndMigrate(cancellationToken);
         return disk;
     }

@@ -22,7 +22,7 @@ internal static class Listeners
     private const int MaxHeaderCount = 500;
 
     // The read buffer of a connection. All requests in it are started before any is served, and each byte may expand to 4 KiB of headers.
-    private const int ReadAtOnce = 16 << 10;
+    public const int ReadAtOnce = 16 << 10;
 
     private const int KeepAliveSeconds = 15;
     private const int KeepAliveProbes = 9;
@@ -58,6 +58,11 @@ internal static class Listeners
         Listen(kestrel, options, options.ListenClientHttpUrls, ListenerPurpose.Http, clients, traffic);
         var monitors = new ConnectionLimit(MaxMonitoring, MaxMonitoring);
         Listen(kestrel, options, options.ListenMetricsUrls, ListenerPurpose.Monitoring, monitors, traffic: null);
+        if (kestrel.ApplicationServices.GetService<StoreListeners>() is { } stores)
+        {
+            kestrel.Listen(stores.Ports, listen => Use(listen, options, new(ListenerPurpose.All, stores.IsSecure), clients, traffic: null));
+            kestrel.Listen(stores.Relayed, listen => Use(listen, options, new(ListenerPurpose.All, false), clients, traffic: null));
+        }
     }
 
     public static void Configure(SocketTransportOptions sockets)
@@ -70,7 +75,7 @@ internal static class Listeners
     /// Binds a socket with TCP keep-alives at etcd's intervals. A client that loses power or its network does not close its connection, and a watch may be idle
     /// for weeks.
     /// </summary>
-    private static Socket Bind(EndPoint endpoint)
+    public static Socket Bind(EndPoint endpoint)
     {
         if (endpoint is UnixDomainSocketEndPoint file)
         {
@@ -140,18 +145,28 @@ internal static class Listeners
         void Prepare(ListenOptions listen, ListenUrl url)
         {
             kestrel.ApplicationServices.GetRequiredService<BoundUrls>().Add(url, purpose, listen);
-            listen.Use(next => connection => limit.Serve(connection, next));
-            if (traffic is not null)
-            {
-                listen.Use(next => connection => traffic.Serve(connection, next));
-            }
+            Use(listen, options, new ListenerFeature(purpose, url.IsSecure), limit, traffic);
+        }
+    }
 
-            if (url.IsSecure)
-            {
-                listen.Secure(kestrel.ApplicationServices.GetRequiredService<ServerTls>(), options.Tls);
-            }
+    private static void Use(
+        ListenOptions listen, ServerOptions options, ListenerFeature feature, ConnectionLimit limit, TrafficCounter? traffic)
+    {
+        listen.Use(next => connection => limit.Serve(connection, next));
+        if (traffic is not null)
+        {
+            listen.Use(next => connection => traffic.Serve(connection, next));
+        }
 
-            listen.ServeBoth(new ListenerFeature(purpose, url.IsSecure), options.RequestHeadersTimeout);
+        if (feature.IsSecure)
+        {
+            listen.Secure(listen.ApplicationServices.GetRequiredService<ServerTls>(), options.Tls);
+        }
+
+        listen.ServeBoth(feature, options.RequestHeadersTimeout);
+        if (listen.ApplicationServices.GetService<IConnectionRouter>() is { } router)
+        {
+            listen.Use(next => connection => router.Serve(connection, next));
         }
     }
 }

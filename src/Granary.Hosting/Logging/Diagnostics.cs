@@ -6,7 +6,7 @@ namespace Granary.Hosting.Logging;
 /// <summary>The loggers and meters of one server. The storage needs them before the host is built and after it is disposed, so the host cannot own them.</summary>
 internal sealed partial class Diagnostics : IDisposable
 {
-    private readonly ServiceProvider _services;
+    private readonly ServiceProvider? _services;
 
     public Diagnostics(ServerOptions options)
     {
@@ -18,6 +18,13 @@ internal sealed partial class Diagnostics : IDisposable
         Meters = _services.GetRequiredService<IMeterFactory>();
     }
 
+    /// <summary>Wraps the factories of a named store, which disposes of them.</summary>
+    public Diagnostics(ILoggerFactory loggers, IMeterFactory meters)
+    {
+        Loggers = loggers;
+        Meters = meters;
+    }
+
     public ILoggerFactory Loggers { get; }
 
     /// <summary>The logger for messages about the server as a whole.</summary>
@@ -25,7 +32,7 @@ internal sealed partial class Diagnostics : IDisposable
 
     public IMeterFactory Meters { get; }
 
-    public void Dispose() => _services.Dispose();
+    public void Dispose() => _services?.Dispose();
 
     /// <summary>Logs the warnings about the settings.</summary>
     public void LogAdvisories(ServerOptions options)

@@ -1,6 +1,7 @@
 using Granary.Api;
 using Granary.Grains.Replication;
 using Granary.Hosting.Data;
+using Granary.Hosting.Lifetime;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 using Granary.Replication.Transitions;
@@ -21,6 +22,8 @@ internal sealed class ClusterJoin(
 
     // No clients are served during the comparison.
     private static readonly TimeSpan ComparisonTimeout = TimeSpan.FromMinutes(1);
+
+    private readonly TaskCompletionSource _stopped = new();
 
     public async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -43,7 +46,11 @@ internal sealed class ClusterJoin(
     }
 
     // Relinquish leadership even after the shutdown timeout, because other members are waiting for it.
-    public Task StopAsync(CancellationToken cancellationToken) => Resign();
+    public Task StopAsync(CancellationToken cancellationToken)
+    {
+        _stopped.TrySetResult();
+        return Resign();
+    }
 
     private async Task<RegisteredMember> Register(DataDirectory directory, string address, string process)
     {
@@ -86,14 +93,17 @@ internal sealed class ClusterJoin(
         }
     }
 
-    private Task Resign() => Task.Factory.StartNew(roles.Stop, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    private Task Resign() => OwnThread.Run(roles.Stop);
 
     /// <summary>
     /// Relinquishes leadership when the silo is declared dead. The others can no longer reach it, and one must take over before this process exits.
     /// </summary>
     private async Task ResignWhenSiloFails()
     {
-        await failure.Failed;
-        await Resign();
+        // The silo outlives a named store, and must not keep it in memory.
+        if (await Task.WhenAny(failure.Failed, _stopped.Task) == failure.Failed)
+        {
+            await Resign();
+        }
     }
 }

@@ -35,11 +35,14 @@ internal static class MetricsExtensions
     /// <param name="hasApplication">Whether the silo hosts an application's grains.</param>
     public static void AddGranaryMetrics(this IServiceCollection services, IMeterFactory meters, bool hasApplication)
     {
+        var meterNames = meters is StoreMeters ofStore ? Array.ConvertAll(MeterNames, ofStore.NameOf) : MeterNames;
+
         // A meter without a scope, such as the runtime's, describes the whole process. Meters that an embedding application adds are its own choice.
-        bool IsOfAnotherHost(Instrument instrument) => instrument.Meter.Scope is { } scope && scope != meters && MeterNames.Contains(instrument.Meter.Name);
+        bool IsOfAnotherHost(Instrument instrument) =>
+            instrument.Meter.Scope is { } scope && scope != meters && meterNames.Contains(instrument.Meter.Name);
         bool IsOurs(Instrument instrument) => IsGranary(instrument, meters);
         int LimitOf(Instrument instrument) =>
-            MeterNames.Contains(instrument.Meter.Name) ? SeriesLimits.Of(instrument, hasApplication) : SeriesLimits.Many;
+            meterNames.Contains(instrument.Meter.Name) ? SeriesLimits.Of(instrument, hasApplication) : SeriesLimits.Many;
 
         services.AddSingleton(meters).AddMetrics();
         services.AddSingleton<ServerInstruments>();
@@ -47,7 +50,7 @@ internal static class MetricsExtensions
         services.AddOpenTelemetry().WithMetrics(metrics =>
         {
             metrics
-                .AddMeter(MeterNames)
+                .AddMeter(meterNames)
                 .SetMaxMetricStreams(2000)
                 .AddView(instrument =>
                     IsOurs(instrument) && instrument.Unit != Milliseconds ? Named(instrument, instrument.Name, EtcdNames.BoundsOf(instrument.Unit)) : null);
@@ -85,7 +88,7 @@ internal static class MetricsExtensions
     {
         services.GetRequiredService<ServerInstruments>();
         services.GetRequiredService<ProcessInstruments>();
-        services.GetRequiredService<SubscriptionMetrics>();
+        services.GetService<SubscriptionMetrics>();
         ShowZeros(services);
     }
 

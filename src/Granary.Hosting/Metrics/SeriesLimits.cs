@@ -13,8 +13,13 @@ internal static class SeriesLimits
 {
     public const int Many = 500;
 
+    /// <summary>The start of the names of the metrics that have a series for each named store.</summary>
+    public const string NamedStorePrefix = "granary_named_store_";
+
     private const int Few = 32;
-    private const int OfRpcs = 2000;
+    private const int OfRpcs = 128;
+    private const int OfRpcStatuses = 2000;
+    private const int OfNamedStores = 2048;
 
     // These have labels for members, silos, listeners, exception types or grain types.
     private static readonly string[] MetersWithMany = [PeerMetrics.MeterName, RaftMetrics.MeterName];
@@ -28,10 +33,21 @@ internal static class SeriesLimits
     /// <summary>Returns the limit for an instrument of one of the server's meters.</summary>
     public static int Of(Instrument instrument, bool hasApplication)
     {
-        var meter = instrument.Meter.Name;
+        var meter = StoreMeters.PlainNameOf(instrument);
         if (meter == RpcMetrics.MeterName)
         {
-            return OfRpcs;
+            return instrument.Name == "grpc_server_handled_total" ? OfRpcStatuses : OfRpcs;
+        }
+
+        if (instrument.Name.StartsWith(NamedStorePrefix, StringComparison.Ordinal))
+        {
+            return OfNamedStores;
+        }
+
+        // A named store has few members, and no metrics of the process.
+        if (instrument.Meter.Scope is StoreMeters)
+        {
+            return Few;
         }
 
         var hasMany = MetersWithMany.Contains(meter)

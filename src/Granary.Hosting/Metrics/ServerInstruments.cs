@@ -7,6 +7,7 @@ using Granary.Api.Usage;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Watches;
 using Granary.Hosting.Listening;
+using Granary.Mvcc.Policies;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
@@ -55,9 +56,9 @@ internal sealed class ServerInstruments
             "Revisions that are applied and that the watch hub has not delivered yet.",
             () => watches.DeliveredRevision is var delivered and > 0 ? Math.Max(0, replica.State.Revision - delivered) : 0);
 
-        var retention = options.AutoCompaction;
-        Gauge("granary.compaction.retention.seconds", "Automatic compaction's period.", () => (long)retention.RetentionPeriod.TotalSeconds);
-        Gauge("granary.compaction.retention.revisions", "Revisions that automatic compaction keeps.", () => retention.RetentionRevisions);
+        AutoCompactionOptions Kept() => options.Named?.AutoCompaction ?? options.AutoCompaction;
+        Gauge("granary.compaction.retention.seconds", "Automatic compaction's period.", () => (long)Kept().RetentionPeriod.TotalSeconds);
+        Gauge("granary.compaction.retention.revisions", "Revisions that automatic compaction keeps.", () => Kept().RetentionRevisions);
 
         Counter("granary.writes.rebuilt", "Writes whose response was lost, and was rebuilt from the log.", () => writes.RebuiltCount);
         Counter("granary.writes.fenced", "Writes that were fenced at their leader, and sent again.", () => writes.FencedCount);

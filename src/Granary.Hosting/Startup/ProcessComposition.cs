@@ -1,5 +1,7 @@
 using Granary.Hosting.Engines;
+using Granary.Hosting.Http;
 using Granary.Hosting.Lifetime;
+using Granary.Hosting.NamedStores;
 using Granary.Hosting.Stores;
 using Granary.Hosting.Tracing;
 using Microsoft.Extensions.Hosting.Systemd;
@@ -18,6 +20,9 @@ internal static class ProcessComposition
         services.AddSingleton(options).AddSingleton(server.Restart).AddSingleton(store);
         services.AddSingleton<IHostedService>(new HostedStep(_ => store.StartBackup(), _ => store.StopBackup()));
         builder.UseOrleans(silo => silo.UseGranary(server, network, store));
+
+        // Named stores start after the default store, whose state has their catalog, and stop before it.
+        NamedStoreComposition.AddTo(services, server, network);
         if (server.IsProgram)
         {
             // Notifies systemd of readiness and shutdown. The configured log format is kept.

@@ -16,6 +16,8 @@ internal static class ApiSettings
         MaxRequestBytes = options.MaxRequestBytes,
         MaxTxnOps = options.MaxTxnOps,
         QuotaBackendBytes = options.QuotaBackendBytes,
+        StoreName = options.Named?.Name,
+        StoreQuota = options.Named is { } named ? () => named.QuotaBytes : null,
         MaxLearners = options.MaxLearners,
         IsReadReplica = options.Raft.IsReadReplica,
         HoldsUpgrade = options.HoldsUpgrade && options.HasDataDirectory,

@@ -165,6 +165,7 @@ internal sealed partial class ClusterGrowth(
         services.AddSingleton(options).AddSingleton(replicated.Replica).AddSingleton(replicated.Log).AddSingleton(replicated.Leadership);
         services.AddSingleton(store.GetRequiredService<ApiOptions>());
         services.AddSingleton(store.GetRequiredService<OtherReplicas>());
+        services.AddSingleton(store.GetRequiredService<ReplicaSilos>());
         services.AddSingleton(store.GetRequiredService<LeaderConnection>());
         AdvertisedNameWatch.AddTo(services, peer);
         raft.AddStoreServices(services);

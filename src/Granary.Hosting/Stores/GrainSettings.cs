@@ -8,6 +8,7 @@ internal static class GrainSettings
 {
     public static KeyRangeOptions Of(ServerOptions options) => new()
     {
+        StoreId = options.Named?.Id ?? 0,
         CompactionBatchLimit = options.CompactionBatchLimit,
         CompactionSleepInterval = options.CompactionSleepInterval,
         AutoCompaction = options.AutoCompaction,

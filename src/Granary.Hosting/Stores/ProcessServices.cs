@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Granary.Api.Audit;
 using Granary.Api.Calls;
 using Granary.Api.Membership;
+using Granary.Api.Services;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Leases;
@@ -32,6 +33,9 @@ internal static class ProcessServices
 
         // The client ports. The last two exist only if they are configured.
         typeof(IBoundPorts), typeof(LongRunningCalls), typeof(AuditLog), typeof(IIdentityProviders),
+
+        // Only the default store gets this.
+        typeof(IStoreAdministration),
 
         // The budgets.
         typeof(ScanSlots), typeof(ResponseBudget), typeof(WatchBudget),

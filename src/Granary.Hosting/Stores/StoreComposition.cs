@@ -33,7 +33,9 @@ internal static class StoreComposition
     private static void AddTokens(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)
     {
         var simple = new SimpleTokens(options.AuthTokenTtl, TimeProvider.System);
-        ITokens tokens = options.Jwt is { } jwt ? new JwtTokens(jwt, TimeProvider.System, loggers.CreateLogger<JwtTokens>()) : simple;
+        ITokens tokens = options.Jwt is { } jwt
+            ? new JwtTokens(jwt, TimeProvider.System, loggers.CreateLogger<JwtTokens>(), options.Named?.Id)
+            : simple;
         services.AddSingleton(tokens).AddSingleton<ISessions>(simple);
         if (options.Issuers.Count > 0)
         {

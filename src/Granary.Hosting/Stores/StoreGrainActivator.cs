@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Granary.Grains.Stores;
 using Orleans.Metadata;
 
 namespace Granary.Hosting.Stores;
@@ -7,7 +8,8 @@ namespace Granary.Hosting.Stores;
 internal sealed class StoreGrainActivator(
     [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] Type grainClass,
     GrainTypeResolver types,
-    IServiceProvider store) : IConfigureGrainTypeComponents, IGrainActivator
+    IServiceProvider defaultStore,
+    StoreActivations named) : IConfigureGrainTypeComponents, IGrainActivator
 {
     private ObjectFactory _create = null!;
 
@@ -23,10 +25,15 @@ internal sealed class StoreGrainActivator(
         }
     }
 
-    public object CreateInstance(IGrainContext context) => _create(new GrainServices(store, context.ActivationServices), arguments: null);
+    public object CreateInstance(IGrainContext context)
+    {
+        var store = StoreOf(context) is not 0 and var id ? named.Add(id, context) : defaultStore;
+        return _create(new GrainServices(store, context.ActivationServices), arguments: null);
+    }
 
     public async ValueTask DisposeInstance(IGrainContext context, object instance)
     {
+        named.Remove(StoreOf(context), context);
         if (instance is IAsyncDisposable asynchronous)
         {
             await asynchronous.DisposeAsync();
@@ -36,6 +43,8 @@ internal sealed class StoreGrainActivator(
             disposable.Dispose();
         }
     }
+
+    private static ulong StoreOf(IGrainContext context) => StoreGrainKey.Store(context.GrainId.Key.ToString());
 
     private sealed class GrainServices(IServiceProvider store, IServiceProvider activation) : IServiceProvider
     {

@@ -14,6 +14,7 @@ internal static class StoreGrains
 {
     public static void AddTo(IServiceCollection silo, IServiceProvider store)
     {
+        silo.AddSingleton<StoreActivations>();
         Add<KeyRangeGrain>(silo, store);
         Add<KeyRangeReaderGrain>(silo, store);
         Add<KeyspaceGrain>(silo, store);
@@ -28,7 +29,7 @@ internal static class StoreGrains
     private static void Add<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TGrain>(
         IServiceCollection silo, IServiceProvider store)
     {
-        silo.AddSingleton<IConfigureGrainTypeComponents>(
-            services => new StoreGrainActivator(typeof(TGrain), services.GetRequiredService<GrainTypeResolver>(), store));
+        silo.AddSingleton<IConfigureGrainTypeComponents>(services => new StoreGrainActivator(
+            typeof(TGrain), services.GetRequiredService<GrainTypeResolver>(), store, services.GetRequiredService<StoreActivations>()));
     }
 }

@@ -14,9 +14,8 @@ namespace Granary.Hosting.Stores;
 /// and the store's services need the running silo for their grains. The store therefore opens before the silo exists, starts after it,
 /// stops before it, and closes last.
 /// </remarks>
-internal sealed class StoreHost(ServerContext server, PeerNetwork network) : IAsyncDisposable
+internal sealed class StoreHost(ServerContext server, PeerNetwork network, EngineModule engine) : IAsyncDisposable
 {
-    private readonly EngineModule _engine = EngineModules.For(server, network);
     private readonly ResourceStack _resources = new();
     private readonly StoreContainer _container = new();
     private ClusterGrowth? _growth;
@@ -34,13 +33,13 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network) : IAs
     public IReadOnlyList<IHostedService> HostedServices => [.. _container.HostedServices, .. _growth?.HostedServices ?? []];
 
     /// <summary>Completes with the reason when the open engine can no longer be used.</summary>
-    public Task<string> EngineFailed => _growth?.Failed ?? _engine.Failed;
+    public Task<string> EngineFailed => _growth?.Failed ?? engine.Failed;
 
     /// <summary>Why the log or the replica can no longer be written; null while both can.</summary>
     public string? WriteFailure => Storage?.Log.Failure ?? Storage?.Replica.Store.Failure;
 
     /// <inheritdoc cref="EngineModule.RestartsFailedSilo"/>
-    public bool RestartsFailedSilo => _engine.RestartsFailedSilo || _growth?.Members is not null;
+    public bool RestartsFailedSilo => engine.RestartsFailedSilo || _growth?.Members is not null;
 
     /// <summary>Opens the engine, the replica and the log.</summary>
     /// <exception cref="SettingsException">The data cannot be used.</exception>
@@ -49,14 +48,14 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network) : IAs
     {
         try
         {
-            Storage = await _engine.OpenStorage(_resources, cancellationToken);
+            Storage = await engine.OpenStorage(_resources, cancellationToken);
         }
         catch (Exception exception) when (exception is not (SettingsException or EngineFailedException or OperationCanceledException))
         {
             throw new SettingsException(SystemErrors.Describe(exception));
         }
 
-        if (_engine is EmbeddedModule { Storage: { } embedded })
+        if (engine is EmbeddedModule { Storage: { } embedded })
         {
             _growth = new ClusterGrowth(server, network, _resources, embedded, _container);
             Registrations.AddSingleton<IClusterGrowth>(_growth);
@@ -69,9 +68,9 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network) : IAs
     /// </summary>
     public Task Compose(IServiceCollection process, CancellationToken cancellationToken)
     {
-        StoreComposition.AddTo(Registrations, server, _engine, Storage!);
+        StoreComposition.AddTo(Registrations, server, engine, Storage!);
         _container.ExportTo(process);
-        return _engine.AddSiloMembership(process, cancellationToken);
+        return engine.AddSiloMembership(process, cancellationToken);
     }
 
     /// <summary>Creates the store's services, once those of the process exist.</summary>

@@ -17,10 +17,14 @@ internal sealed partial class JwtTokens : ITokens
     private const string UserClaim = "username";
     private const string RevisionClaim = "revision";
 
+    // All stores have the same key, so without this claim the token of one store's root would open every other.
+    private const string StoreClaim = "granary_store";
+
     // Verifying a signature takes longer than most requests, so verified tokens are cached. The cache is cleared when it is full.
     private const int MaxRemembered = 10_000;
 
     private readonly JwtKeys _keys;
+    private readonly string? _store;
     private readonly TimeSpan _timeToLive;
     private readonly TimeProvider _time;
     private readonly JsonWebTokenHandler _handler = new() { SetDefaultTimesOnTokenCreation = false };
@@ -28,8 +32,9 @@ internal sealed partial class JwtTokens : ITokens
     private readonly ConcurrentDictionary<string, (Caller Caller, DateTimeOffset Until)> _remembered = new(StringComparer.Ordinal);
 
     /// <exception cref="SettingsException">A key or the method cannot be used.</exception>
-    public JwtTokens(JwtOptions options, TimeProvider time, ILogger? logger = null)
+    public JwtTokens(JwtOptions options, TimeProvider time, ILogger? logger = null, ulong? storeId = null)
     {
+        _store = storeId is null ? null : $"{storeId:x16}";
         _keys = JwtKeys.Read(options);
         if (_keys.Weakness is { } weakness && logger is not null)
         {
@@ -86,6 +91,11 @@ internal sealed partial class JwtTokens : ITokens
             return null;
         }
 
+        if (!Equals(token.TryGetPayloadValue<object>(StoreClaim, out var store) ? store : null, _store))
+        {
+            return null;
+        }
+
         // Read the claim as an object: the library would convert a number to a string.
         if (!token.TryGetPayloadValue<object>(UserClaim, out var name) || name is not string user || !token.TryGetPayloadValue<long>(RevisionClaim, out var revision) || revision < 0)
         {
@@ -104,9 +114,15 @@ internal sealed partial class JwtTokens : ITokens
     private string Sign(string user, ulong revision)
     {
         var credentials = new SigningCredentials(_keys.Signing ?? throw new EtcdException(EtcdError.VerifyOnly), _keys.Method);
+        var claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = (long)revision };
+        if (_store is not null)
+        {
+            claims[StoreClaim] = _store;
+        }
+
         return _handler.CreateToken(new SecurityTokenDescriptor
         {
-            Claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = (long)revision },
+            Claims = claims,
             Expires = (_time.GetUtcNow() + _timeToLive).UtcDateTime,
             SigningCredentials = credentials,
         });

@@ -30,12 +30,12 @@ internal sealed class KeyStreamProvider(IServiceProvider services) : IStreamProv
     /// <exception cref="InvalidOperationException">The caller is a grain, and its silo has no durable subscriptions.</exception>
     public ISubscriber CurrentSubscriber(StreamId stream)
     {
-        if (FindWatchSubscriber(stream) is { } hub)
+        var context = services.GetRequiredService<IGrainContextAccessor>().GrainContext;
+        if (FindWatchSubscriber(stream) is { } ofDefaultStore)
         {
-            return hub;
+            return context.GetComponent<WatchSubscriber>() ?? ofDefaultStore;
         }
 
-        var context = services.GetRequiredService<IGrainContextAccessor>().GrainContext;
         if (context.GrainId.IsClient() || context.GrainId.IsSystemTarget())
         {
             return services.GetRequiredService<ClientSubscriber>();

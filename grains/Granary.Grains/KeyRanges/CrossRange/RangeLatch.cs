@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Grains.Placement;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Views;
@@ -11,7 +12,7 @@ namespace Granary.Grains.KeyRanges.CrossRange;
 /// range is retired while the holder waits for it, the holder keeps what it has and continues with that range's successors. It never starts over, so changes
 /// of the map cannot starve it.
 /// </remarks>
-internal sealed class RangeLatch(long term, Replica replica, IGrainFactory grains, LatchTable latches, TimeSpan lifetime) : IAsyncDisposable
+internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory grains, LatchTable latches, TimeSpan lifetime) : IAsyncDisposable
 {
     private readonly Guid _id = latches.Open(lifetime);
     private readonly List<RangeId> _held = [];

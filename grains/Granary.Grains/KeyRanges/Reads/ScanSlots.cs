@@ -11,6 +11,11 @@ public sealed class ScanSlots(int running, int maxWaiting) : IDisposable
     private readonly SemaphoreSlim _slots = new(running);
     private int _waiting;
 
+    private ScanSlots? Shared { get; init; }
+
+    /// <summary>Returns the slots of a named store: at most half of these, with a queue of its own.</summary>
+    public ScanSlots ForStore() => new(Math.Max(1, running / 2), maxWaiting) { Shared = this };
+
     /// <exception cref="EtcdException">Too many scans are already waiting.</exception>
     /// <exception cref="OperationCanceledException">The caller canceled the request.</exception>
     public async ValueTask<Slot> Take(CancellationToken cancellationToken)
@@ -24,7 +29,8 @@ public sealed class ScanSlots(int running, int maxWaiting) : IDisposable
         try
         {
             await _slots.WaitAsync(cancellationToken);
-            return new Slot(_slots);
+            await TakeShared(cancellationToken);
+            return new Slot(_slots, Shared?._slots);
         }
         finally
         {
@@ -34,9 +40,26 @@ public sealed class ScanSlots(int running, int maxWaiting) : IDisposable
 
     public void Dispose() => _slots.Dispose();
 
-    /// <summary>The slot of a running scan, released when it is disposed.</summary>
-    public readonly struct Slot(SemaphoreSlim slots) : IDisposable
+    private async ValueTask TakeShared(CancellationToken cancellationToken)
     {
-        public void Dispose() => slots.Release();
+        try
+        {
+            await (Shared?._slots.WaitAsync(cancellationToken) ?? Task.CompletedTask);
+        }
+        catch
+        {
+            _slots.Release();
+            throw;
+        }
+    }
+
+    /// <summary>The slot of a running scan, released when it is disposed.</summary>
+    public readonly struct Slot(SemaphoreSlim slots, SemaphoreSlim? shared) : IDisposable
+    {
+        public void Dispose()
+        {
+            shared?.Release();
+            slots.Release();
+        }
     }
 }

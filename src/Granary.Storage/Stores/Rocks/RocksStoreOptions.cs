@@ -57,4 +57,17 @@ public sealed record RocksStoreOptions
 
     /// <summary>Bytes of file blocks held in memory.</summary>
     public long BlockCacheBytes { get; init; } = DefaultMemoryBytes - (DefaultMemoryBytes / 3);
+
+    /// <summary>Replaces the store's own block cache. It must not be disposed of while the store is open.</summary>
+    public SharedBlockCache? SharedBlocks { get; init; }
+
+    /// <summary>Returns the sizes for one of many stores in a process. Its memtables and its value cache grow with its data.</summary>
+    public RocksStoreOptions AmongMany(SharedBlockCache blocks) => this with
+    {
+        SharedBlocks = blocks,
+        TableBytes = Math.Min(TableBytes, 256 << 10),
+        MemtableBytes = Math.Min(MemtableBytes, 32 << 20),
+        ValueCacheBytes = Math.Min(ValueCacheBytes, 1 << 20),
+        MaxOpenFiles = MaxOpenFiles / 8,
+    };
 }

@@ -25,7 +25,7 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
     public nint Memtables { get; } = Native.rocksdb_write_buffer_manager_create((nuint)options.MemtableBytes, allowsStall: 0);
 
     /// <summary>RocksDB's handle of the block cache.</summary>
-    public nint Blocks { get; } = Native.rocksdb_cache_create_lru((nuint)options.BlockCacheBytes);
+    public nint Blocks { get; } = options.SharedBlocks?.Handle ?? Native.rocksdb_cache_create_lru((nuint)options.BlockCacheBytes);
 
     public ValueCache? Values { get; } = options.ValueCacheBytes > 0 ? new ValueCache(options.ValueCacheBytes) : null;
 
@@ -38,7 +38,7 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
     {
         // Only reads fill the block cache, so its capacity costs nothing until it is needed.
         _blockBytes = Capacity(options.BlockCacheBytes, BlocksPerLiveByte);
-        Native.rocksdb_cache_set_capacity(Blocks, (nuint)_blockBytes);
+        ResizeBlocks(_blockBytes);
         if (Values is not { CapacityBytes: var current })
         {
             return false;
@@ -67,8 +67,8 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
     /// <summary>Releases what the caches hold beyond the needs of the current data. Their capacities stay.</summary>
     public void Trim(double liveBytes)
     {
-        Native.rocksdb_cache_set_capacity(Blocks, (nuint)Math.Min(_blockBytes, MinGarbageBytes + (liveBytes * BlocksPerLiveByte)));
-        Native.rocksdb_cache_set_capacity(Blocks, (nuint)_blockBytes);
+        ResizeBlocks(Math.Min(_blockBytes, MinGarbageBytes + (liveBytes * BlocksPerLiveByte)));
+        ResizeBlocks(_blockBytes);
         if (Values is not null && Values.GarbageBytes > Math.Max(MinGarbageBytes, Values.LiveBytes / 2))
         {
             Values.Resize(Values.CapacityBytes);
@@ -78,7 +78,18 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
     public void Dispose()
     {
         Native.rocksdb_write_buffer_manager_destroy(Memtables);
-        Native.rocksdb_cache_destroy(Blocks);
         Values?.Dispose();
+        if (options.SharedBlocks is null)
+        {
+            Native.rocksdb_cache_destroy(Blocks);
+        }
+    }
+
+    private void ResizeBlocks(double bytes)
+    {
+        if (options.SharedBlocks is null)
+        {
+            Native.rocksdb_cache_set_capacity(Blocks, (nuint)bytes);
+        }
     }
 }

@@ -2,7 +2,6 @@ using Granary.Gateway;
 using Granary.Gateway.PlainKeys;
 using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Health;
-using Granary.Hosting.Http;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.OrleansClients;
 using Granary.Hosting.Stores;
@@ -11,7 +10,7 @@ using Granary.Storage.Replicas;
 using Granary.WebConsole;
 using Orleans.Runtime;
 
-namespace Granary.Hosting.Startup;
+namespace Granary.Hosting.Http;
 
 /// <summary>Composes the handlers of the client ports: gRPC, JSON, plain keys, the console, health and metrics.</summary>
 internal static class HttpComposition
@@ -31,10 +30,9 @@ internal static class HttpComposition
         GrpcEndpoint.Register(services, ApiSettings.Of(options).MaxMessageBytes);
     }
 
-    public static HttpDispatcher CreateDispatcher(WebApplication app, ServerOptions options)
+    public static HttpDispatcher CreateDispatcher(IServiceProvider services, ServerOptions options)
     {
-        var services = app.Services;
-        var metrics = ((IApplicationBuilder)app).New();
+        var metrics = new ApplicationBuilder(services);
         metrics.UseGranaryMetrics();
 
         // The console loads its files on first use.

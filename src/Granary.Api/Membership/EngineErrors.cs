@@ -1,0 +1,24 @@
+using Granary.Mvcc.Errors;
+using Granary.Replication.Engines;
+
+namespace Granary.Api.Membership;
+
+/// <summary>Turns the failures of a request to the engine into etcd's errors.</summary>
+internal static class EngineErrors
+{
+    public static async Task<T> Map<T>(Task<T> request)
+    {
+        try
+        {
+            return await request;
+        }
+        catch (EngineUnavailableException)
+        {
+            throw new EtcdException(EtcdError.Timeout);
+        }
+        catch (EngineFailedException)
+        {
+            throw new EtcdException(EtcdError.Stopped);
+        }
+    }
+}

@@ -1,0 +1,192 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using Granary.Api.Services;
+using Granary.Backup.Histories;
+using Granary.Hosting.Lifetime;
+using Granary.Protos.Admin;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Stores;
+
+namespace Granary.Hosting.NamedStores.Administration;
+
+/// <summary>Turns the requests of the admin API into changes of the catalog.</summary>
+internal sealed class StoreAdministration(StoreEnvironment environment) : IStoreAdministration
+{
+    private static readonly TimeSpan MaxCreateWait = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+
+    private StoreCatalog Catalog => environment.Catalog;
+
+    public async Task<StoreCreateResponse> Create(
+        StoreCreateRequest request, ByteString? rootHash, bool isAuthEnabled, CancellationToken cancellationToken)
+    {
+        var needsProtection = isAuthEnabled || environment.Options.Tls.RequiresClientCertificate;
+        var id = await new StoreCreation(environment, request, rootHash, needsProtection).Run(cancellationToken);
+        var response = new StoreCreateResponse();
+        for (var start = Stopwatch.GetTimestamp(); !request.DryRun; await Task.Delay(PollInterval, cancellationToken))
+        {
+            var isOverdue = Stopwatch.GetElapsedTime(start) > MaxCreateWait;
+            if (isOverdue || Catalog.State.FindStore(id) is not { IsReady: false })
+            {
+                // Its leadership may be passing to the preferred member.
+                response.Store = await StatusOf(id, request.Name, cancellationToken);
+                if (isOverdue || response.Store.State != StoreStatus.Types.State.Unavailable)
+                {
+                    break;
+                }
+            }
+        }
+
+        return response;
+    }
+
+    public async Task<StoreUploadResponse> Upload(StoreUploadRequest request, CancellationToken cancellationToken)
+    {
+        // Only the Raft engine has a catalog.
+        _ = Catalog;
+        await OwnThread.Run(() => StoreUploads.Write(environment, request));
+        return new StoreUploadResponse();
+    }
+
+    public async Task<StoreListResponse> List(StoreListRequest request, CancellationToken cancellationToken)
+    {
+        var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
+        var stores = (request.IncludeDeleted ? survey.State.Stores : survey.State.LiveStores())
+            .Where(store => request.Name.Length == 0 || store.Name == request.Name)
+            .OrderBy(static store => store.Name, StringComparer.Ordinal).ThenBy(static store => store.PurgeAt);
+        return new StoreListResponse { Stores = { stores.Select(survey.StatusOf) }, Members = { survey.Members() } };
+    }
+
+    public async Task<StoreSetResponse> Set(StoreSetRequest request, CancellationToken cancellationToken)
+    {
+        var settings = request.Settings ?? new();
+        var survey = await ClusterSurvey.Take(Catalog, settings.Port, cancellationToken);
+        var state = await Catalog.Change(Edit, cancellationToken);
+        return new StoreSetResponse { Store = await StatusOf(state.FindStore(request.Name)!.Id, request.Name, cancellationToken) };
+
+        void Edit(CatalogEdit edit)
+        {
+            var store = edit.Store(request.Name);
+            var before = store.Clone();
+            StoreRowSettings.Apply(settings, store, environment.Options);
+            if (store.Port != before.Port)
+            {
+                edit.RequireUnique(store);
+                survey.RequireFree(store.Port);
+            }
+
+            edit.Placement.Shortages = survey.Shortages;
+            if (store.WantedReplicas != before.WantedReplicas && !edit.Placement.Resize(store))
+            {
+                throw CatalogErrors.Refused($"too few members can take {store.WantedReplicas} replicas{edit.Placement.Obstacles(store)}");
+            }
+        }
+    }
+
+    public async Task<StoreDeleteResponse> Delete(StoreDeleteRequest request, CancellationToken cancellationToken)
+    {
+        var purgeAt = (DateTime.UtcNow + environment.Options.Stores.DeletedRetention).Ticks;
+        ulong? id = null;
+        await Catalog.Change(Edit, cancellationToken);
+        return new StoreDeleteResponse { PurgeTime = request.Purge ? 0 : ClusterSurvey.UnixSeconds(purgeAt) };
+
+        void Edit(CatalogEdit edit)
+        {
+            id ??= (request.Purge ? edit.State.Stores : edit.State.LiveStores())
+                .Where(store => store.Name == request.Name && (request.Id == 0 || store.Id == request.Id))
+                .MinBy(static store => store.PurgeAt)?.Id ?? throw CatalogErrors.NoStore(request.Name);
+            edit.State.FindStore(id.Value)?.PurgeAt = purgeAt;
+            edit.Purge(store => request.Purge && store.Id == id);
+        }
+    }
+
+    public async Task<StoreUndeleteResponse> Undelete(StoreUndeleteRequest request, CancellationToken cancellationToken)
+    {
+        ulong? id = null;
+        await Catalog.Change(Edit, cancellationToken);
+        return new StoreUndeleteResponse();
+
+        void Edit(CatalogEdit edit)
+        {
+            var deleted = edit.State.Stores.Where(store => store.Name == request.Name && store.IsDeleted());
+            id ??= deleted.MaxBy(static store => store.PurgeAt)?.Id;
+            var store = edit.State.Stores.FirstOrDefault(store => store.Id == id)
+                ?? throw CatalogErrors.NotFound($"there is no deleted store {CatalogErrors.Quoted(request.Name)}, or it has been purged");
+            edit.RequireUnique(store);
+            store.PurgeAt = 0;
+        }
+    }
+
+    public Task<StoreMoveResponse> Move(StoreMoveRequest request, CancellationToken cancellationToken) => Plan(
+        edit => edit.Placement.Move(edit.Store(request.Name), edit.Member(request.From), edit.Member(request.To)),
+        isDryRun: false,
+        cancellationToken);
+
+    public Task<StoreMoveResponse> Drain(StoreDrainRequest request, CancellationToken cancellationToken) => request.Undo
+        ? Plan(edit => edit.Member(request.Member).IsDrained = false, isDryRun: false, cancellationToken)
+        : Plan(edit => edit.Placement.Drain(edit.Member(request.Member), request.Reduce), isDryRun: false, cancellationToken);
+
+    public Task<StoreMoveResponse> Rebalance(StoreRebalanceRequest request, CancellationToken cancellationToken) =>
+        Plan(static edit => edit.Placement.Rebalance(), request.DryRun, cancellationToken);
+
+    public async Task<StoreRecoverResponse> Recover(StoreRecoverRequest request, CancellationToken cancellationToken)
+    {
+        var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
+        await Catalog.Change(Edit, cancellationToken);
+        return new StoreRecoverResponse();
+
+        void Edit(CatalogEdit edit)
+        {
+            var store = edit.Store(request.Name);
+            var member = edit.Member(request.Member);
+            var running = store.Replicas.Where(replica => survey.ReportOf(replica) is { Error.Length: 0 }).ToList();
+            var voters = running.Count(StoreRows.ServesClients);
+            if (!store.IsForced && (running.Exists(replica => survey.ReportOf(replica)!.IsLeader) || voters > store.Replicas.Count / 2))
+            {
+                throw CatalogErrors.Refused($"the store {store.Name} has a quorum: replace its lost replicas with `granary store move`");
+            }
+
+            if (!running.Exists(replica => replica.Host == member.Id) || !store.TryForce(member.Id))
+            {
+                throw CatalogErrors.Refused($"member {member.Name} runs no complete replica of {store.Name}: choose another");
+            }
+        }
+    }
+
+    private async Task<StoreStatus> StatusOf(ulong id, string name, CancellationToken cancellationToken)
+    {
+        var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
+        return survey.StatusOf(survey.State.FindStore(id) ?? throw CatalogErrors.NoStore(name));
+    }
+
+    private async Task<StoreMoveResponse> Plan(Action<CatalogEdit> plan, bool isDryRun, CancellationToken cancellationToken)
+    {
+        var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
+        IReadOnlyList<(string Store, ulong From, ulong To)> moves = [];
+        if (isDryRun)
+        {
+            var current = await Catalog.Read();
+            Edit(new CatalogEdit(current.Cluster.Clone(), current.Active));
+        }
+        else
+        {
+            await Catalog.Change(Edit, cancellationToken);
+        }
+
+        return new StoreMoveResponse
+        {
+            Moves = { moves.Select(move => new PlannedMove { Store = move.Store, From = NameOf(move.From), To = NameOf(move.To) }) },
+        };
+
+        void Edit(CatalogEdit edit)
+        {
+            edit.Placement.Shortages = survey.Shortages;
+            plan(edit);
+
+            // After an unknown outcome, the plan may find its own moves.
+            moves = edit.Placement.Moves.Count > 0 ? edit.Placement.Moves : moves;
+        }
+
+        string NameOf(ulong member) => ClusterSurvey.NameOf(Catalog.State, member);
+    }
+}

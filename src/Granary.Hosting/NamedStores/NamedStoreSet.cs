@@ -1,0 +1,142 @@
+using System.Collections.Concurrent;
+using System.IO.Pipelines;
+using Granary.Hosting.Listening;
+using Granary.Hosting.NamedStores.Replicas;
+using Granary.Hosting.NamedStores.Routing;
+using Granary.Replication;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Hosting.NamedStores;
+
+/// <summary>Makes this process follow the catalog: it runs the replicas that are placed here, and listens on all stores' ports.</summary>
+/// <remarks>Without stores it has no timer, no thread and no socket.</remarks>
+internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
+{
+    private static readonly TimeSpan ReviewInterval = TimeSpan.FromSeconds(1);
+
+    // A rolling restart must not continue before the replicas are back, but a store without a quorum must not keep this member down.
+    private static readonly TimeSpan MaxStartWait = TimeSpan.FromSeconds(15);
+
+    private readonly ConcurrentDictionary<ulong, ReplicaRunner> _runners = new();
+    private readonly StoreListeners _listeners;
+    private readonly StorePorts _ports;
+    private readonly StoreCleanup _cleanup;
+    private readonly Signal _runnerEnded = new();
+    private bool _hasMetrics;
+
+    public NamedStoreSet(StoreEnvironment environment, StoreListeners listeners)
+    {
+        Environment = environment;
+        _listeners = listeners;
+        _ports = new StorePorts(environment.Options, listeners, environment.Server.Diagnostics.Loggers.CreateLogger<StorePorts>());
+        _cleanup = new StoreCleanup(environment);
+        Router = new StoreRouter(environment, id => _runners.GetValueOrDefault(id)?.Clients);
+    }
+
+    public StoreEnvironment Environment { get; }
+
+    public StoreRouter Router { get; }
+
+    public override async Task StartAsync(CancellationToken cancellationToken)
+    {
+        Environment.Network.Port.Hosting = this;
+        Environment.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(_ports.Open);
+        if (Environment.HasCatalog)
+        {
+            Follow(Environment.Catalog.State);
+        }
+
+        await base.StartAsync(CancellationToken.None);
+        var attempts = Task.WhenAll(_runners.Values.Select(static runner => runner.FirstAttempt));
+        await attempts.WaitAsync(MaxStartWait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    /// <summary>Ends the connections of all stores, before Kestrel waits for them.</summary>
+    public Task CloseToClients()
+    {
+        _ports.Close();
+        Router.Close();
+        return Task.WhenAll(_runners.Values.Select(static runner => runner.Clients?.Close() ?? Task.CompletedTask));
+    }
+
+    // The replicas hand over their leaderships concurrently, even after the shutdown timeout.
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(CancellationToken.None);
+        await Task.WhenAll([.. _runners.Values.Select(static runner => runner.Stop(isRetired: false)), _cleanup.Running]);
+        Environment.Dispose();
+    }
+
+    public override void Dispose()
+    {
+        _ports.Dispose();
+        base.Dispose();
+    }
+
+    public HostReport Report(HostRequest request) => new()
+    {
+        Replicas = { _runners.Values.Select(static runner => runner.Report()) },
+        PortErrors = { _ports.Errors(request.Port) },
+        Shortage = Environment.Shortage() ?? "",
+    };
+
+    public bool Serves(ulong storeId) => Router.Serves(storeId);
+
+    public Task ServeRelayed(RelayedClient client, IDuplexPipe connection, CancellationToken cancellationToken) =>
+        RelayedConnection.Serve(client, connection, _listeners.Relayed, cancellationToken);
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        var catalog = await Environment.Network.Catalog.Task.WaitAsync(stoppingToken);
+        while (!stoppingToken.IsCancellationRequested)
+        {
+            Task[] changes = [catalog.NextChange, _runnerEnded.Next];
+            var state = catalog.State;
+            Follow(state);
+            Router.Review(state);
+            var isCleaning = _cleanup.StartIfDue(state, _runners.Keys, stoppingToken);
+            using var woken = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
+            var interval = state.Stores.Count > 0 || isCleaning ? ReviewInterval : Timeout.InfiniteTimeSpan;
+            await Task.WhenAny([.. changes, Task.Delay(interval, CoarseClock.Instance, woken.Token)]);
+            await woken.CancelAsync();
+        }
+    }
+
+    private void Follow(ClusterState state)
+    {
+        var host = Environment.Catalog.Host;
+        var placed = state.LiveStores().Where(store => store.ReplicaOn(host) is not null).ToDictionary(static store => store.Id);
+        foreach (var (id, runner) in _runners)
+        {
+            if (runner.Ended.IsCompleted)
+            {
+                _runners.TryRemove(id, out _);
+                _cleanup.RequestSweep();
+            }
+            else if (placed.TryGetValue(id, out var store) && store.ReplicaOn(host)!.Id == runner.ReplicaId)
+            {
+                runner.Update(store);
+            }
+            else
+            {
+                _ = runner.Stop(isRetired: true);
+            }
+        }
+
+        foreach (var store in placed.Values.Where(store => !_runners.ContainsKey(store.Id)))
+        {
+            var runner = _runners[store.Id] = new ReplicaRunner(Environment, store);
+            _ = runner.Ended.ContinueWith(_ => _runnerEnded.Notify(), TaskScheduler.Default);
+        }
+
+        _ports.Follow(state.LiveStores().Select(static store => store.Port));
+        if (state.Stores.Count > 0 && !_hasMetrics)
+        {
+            _hasMetrics = true;
+            NamedStoreMetrics.Observe(Environment.Server.Diagnostics.Meters, () => _runners.Values, Router);
+        }
+    }
+}

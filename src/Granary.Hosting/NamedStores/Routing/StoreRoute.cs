@@ -1,0 +1,23 @@
+using Granary.Gateway;
+using Granary.Hosting.GrpcTransport;
+using Grpc.Core;
+using Microsoft.AspNetCore.Connections.Features;
+
+namespace Granary.Hosting.NamedStores.Routing;
+
+/// <summary>A connection feature with the handler of its requests. A connection without it belongs to the default store.</summary>
+internal sealed record StoreRoute(RequestDelegate Serve)
+{
+    /// <summary>Responds with an error and then closes the connection, so that the client's next one is routed again.</summary>
+    public static StoreRoute Refusing(StatusCode code, string reason) => new(http =>
+    {
+        http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+        if (http.Request.ContentType?.StartsWith(CallStatus.ContentType, StringComparison.OrdinalIgnoreCase) is not true)
+        {
+            return GatewayErrors.Write(http.Response, code, $"granary: {reason}");
+        }
+
+        CallStatus.Write(http, code, $"granary: {reason}");
+        return Task.CompletedTask;
+    });
+}

@@ -1,0 +1,115 @@
+using System.Text.RegularExpressions;
+using Granary.Mvcc;
+using Granary.Protos.Admin;
+using Granary.Replication.Raft.Stores;
+using Granary.Replication.Raft.Wire;
+using Granary.Settings;
+
+namespace Granary.Hosting.NamedStores;
+
+/// <summary>Converts between a store's row and the settings of the API.</summary>
+internal static partial class StoreRowSettings
+{
+    public const string AnyClient = "*";
+
+    private const int MaxClients = 32;
+
+    // X.509 allows 64 characters, and some issuers exceed that.
+    private const int MaxClientLength = 128;
+
+    private static readonly TimeSpan MaxRetention = TimeSpan.FromDays(3650);
+
+    public static StoreSettings Of(StoreRow row) => new()
+    {
+        Replicas = row.WantedReplicas,
+        Port = row.Port,
+        QuotaBytes = row.QuotaBytes,
+        Retention = new StoreRetention { Milliseconds = row.RetentionMilliseconds, Revisions = row.RetentionRevisions },
+        Clients = new StoreClients { CommonNames = { row.AllowedClients } },
+    };
+
+    /// <summary>Returns a new row with a member's defaults.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">The name is invalid.</exception>
+    public static StoreRow New(string name, ServerOptions member)
+    {
+        Require(
+            Label().IsMatch(name),
+            $"{CatalogErrors.Quoted(name)} is not a store's name: use up to 63 lowercase letters, digits and inner hyphens, as in team-a");
+        Require(name != "default", "the name \"default\" is reserved for the default store");
+        return new StoreRow
+        {
+            Id = RandomId.New(),
+            Name = name,
+            WantedReplicas = 3,
+            QuotaBytes = member.QuotaBackendBytes,
+            RetentionMilliseconds = (long)Math.Ceiling(member.AutoCompaction.RetentionPeriod.TotalMilliseconds),
+            RetentionRevisions = member.AutoCompaction.RetentionRevisions,
+        };
+    }
+
+    /// <summary>Copies the settings that are present.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">One is invalid.</exception>
+    public static void Apply(StoreSettings settings, StoreRow row, ServerOptions member)
+    {
+        if (settings.HasReplicas)
+        {
+            Require(settings.Replicas is 1 or 3 or 5, $"a store has 1, 3 or 5 replicas, not {settings.Replicas}");
+            row.WantedReplicas = settings.Replicas;
+        }
+
+        if (settings.HasPort && (settings.Port != row.Port || settings.Port == 0))
+        {
+            CheckPort(settings.Port, member.Stores);
+            row.Port = settings.Port;
+        }
+
+        if (settings.HasQuotaBytes)
+        {
+            row.QuotaBytes = settings.QuotaBytes == 0 ? member.QuotaBackendBytes : Math.Max(-1, settings.QuotaBytes);
+        }
+
+        if (settings.Retention is { } retention)
+        {
+            Require(
+                Math.Min(retention.Milliseconds, retention.Revisions) == 0 && retention.Milliseconds <= MaxRetention.TotalMilliseconds,
+                $"the retention is either a number of revisions or a time of at most {MaxRetention.TotalDays} days, and not negative");
+            row.RetentionMilliseconds = retention.Milliseconds;
+            row.RetentionRevisions = retention.Revisions;
+        }
+
+        if (settings.Clients is { CommonNames: var names })
+        {
+            Require(
+                names.Count <= MaxClients && names.All(static name => name.Length is > 0 and <= MaxClientLength),
+                $"a store allows at most {MaxClients} clients, each with a common name of 1 to {MaxClientLength} characters");
+            Require(
+                member.Tls.RequiresClientCertificate || names.All(static name => name == AnyClient),
+                "no client could connect, because this member verifies no client certificates: start it with --trusted-ca-file");
+            row.AllowedClients.Clear();
+            row.AllowedClients.Add(names.Distinct());
+        }
+    }
+
+    private static void CheckPort(int port, StoreHostingOptions hosting)
+    {
+        if (port == 0)
+        {
+            Require(hosting.UrlPatterns.Count > 0, "a store needs a port, unless the members have --advertise-store-urls");
+            return;
+        }
+
+        var (first, last) = hosting.Ports ?? (1, ushort.MaxValue);
+        Require(port >= first && port <= last, $"port {port} is not in {first}-{last}{(hosting.Ports is null ? "" : " (--store-ports)")}");
+    }
+
+    private static void Require(bool holds, string error)
+    {
+        if (!holds)
+        {
+            throw CatalogErrors.Invalid(error);
+        }
+    }
+
+    [GeneratedRegex(@"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\z")]
+    private static partial Regex Label();
+}

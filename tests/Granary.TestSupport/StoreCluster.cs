@@ -1,0 +1,138 @@
+using Granary.Protos.Admin;
+using Grpc.Core;
+using Grpc.Net.Client;
+
+namespace Granary.TestSupport;
+
+/// <summary>The named stores of a Raft group. Its members share one address, so each adds its own offset to a store's port.</summary>
+public sealed class StoreCluster(RaftGroup group) : IDisposable
+{
+    // With the offsets of 20 members, these stay below the ports that servers get.
+    private const int FirstPort = 14_000;
+    private const int PortsPerMember = 300;
+
+    private readonly Dictionary<string, int> _ports = [];
+    private readonly List<IDisposable> _owned = [];
+
+    public RaftGroup Group => group;
+
+    /// <summary>The admin API at the first running member.</summary>
+    public StoreAdmin.StoreAdminClient Admin => new(group.Servers.First(static server => server.IsRunning).Channel);
+
+    /// <summary>Starts the founding members.</summary>
+    public async Task Found(int size, CancellationToken cancellationToken)
+    {
+        foreach (var server in group.Prepare(size))
+        {
+            Prepare(server);
+        }
+
+        await group.StartAll(cancellationToken);
+    }
+
+    /// <summary>Adds and starts a read replica, which hosts stores without changing the default store's quorum.</summary>
+    public async Task<Server> AddHost(CancellationToken cancellationToken)
+    {
+        var server = Prepare(group.PrepareReadReplica());
+        await server.StartAgain(cancellationToken);
+        return server;
+    }
+
+    /// <summary>Gives a member of the group the flags that its next start needs.</summary>
+    public Server Prepare(Server server)
+    {
+        server.Flags.Add("--engine=raft");
+        server.Flags.Add($"--store-port-offset={OffsetOf(server)}");
+        return server;
+    }
+
+    /// <summary>The port that is reserved for a store, without an offset.</summary>
+    public int PortOf(string store)
+    {
+        lock (_owned)
+        {
+            for (var attempt = 0; !_ports.ContainsKey(store) && attempt < 100 * PortsPerMember; attempt++)
+            {
+                var port = FirstPort + Random.Shared.Next(PortsPerMember);
+                if (LoopbackPorts.Claim(port) is { } claim)
+                {
+                    _owned.Add(claim);
+                    _ports[store] = port;
+                }
+            }
+
+            return _ports[store];
+        }
+    }
+
+    public string EndpointOf(string store, Server server) => $"127.0.0.1:{PortOf(store) + OffsetOf(server)}";
+
+    public string AddressOf(string store, Server server) => $"http://{EndpointOf(store, server)}";
+
+    /// <summary>Opens a channel to a store at one member. It is disposed of with this object.</summary>
+    public GrpcChannel Connect(string store, Server server)
+    {
+        var channel = Channels.WithoutBackoff(AddressOf(store, server));
+        lock (_owned)
+        {
+            _owned.Add(channel);
+        }
+
+        return channel;
+    }
+
+    public Server MemberNamed(string name) => group.Servers.Single(server => server.MemberName == name);
+
+    /// <summary>Creates a store on its reserved port, and waits until it is ready.</summary>
+    public async Task<StoreStatus> Create(string store, CancellationToken cancellationToken, Action<StoreCreateRequest>? configure = null)
+    {
+        var request = new StoreCreateRequest { Name = store, Settings = new StoreSettings { Port = PortOf(store) } };
+        configure?.Invoke(request);
+        await Admin.StoreCreateAsync(request, cancellationToken: cancellationToken);
+        return await AwaitReady(store, cancellationToken);
+    }
+
+    /// <summary>Waits until all replicas of a store serve, and none is moving.</summary>
+    public Task<StoreStatus> AwaitReady(string store, CancellationToken cancellationToken) =>
+        Await(store, static status => status.State == StoreStatus.Types.State.Ready, cancellationToken);
+
+    /// <exception cref="TimeoutException">The condition does not hold in time. The message has the last status.</exception>
+    public async Task<StoreStatus> Await(string store, Func<StoreStatus, bool> holds, CancellationToken cancellationToken)
+    {
+        StoreStatus? status = null;
+        try
+        {
+            await Eventually.Holds($"the store {store} has the expected status", Poll, Extended, cancellationToken);
+            return status!;
+        }
+        catch (TimeoutException timeout)
+        {
+            throw new TimeoutException($"{timeout.Message} It has {status}", timeout);
+        }
+
+        async Task<bool> Poll()
+        {
+            try
+            {
+                var listed = await Admin.StoreListAsync(new StoreListRequest { Name = store }, cancellationToken: cancellationToken);
+                status = listed.Stores.SingleOrDefault();
+                if (status is not null && holds(status))
+                {
+                    return true;
+                }
+            }
+            catch (RpcException exception) when (exception.StatusCode == StatusCode.Unavailable)
+            {
+                // The member is starting.
+            }
+
+            // Each poll asks all members.
+            await Task.Delay(100, cancellationToken);
+            return false;
+        }
+    }
+
+    public void Dispose() => _owned.ForEach(static owned => owned.Dispose());
+
+    private int OffsetOf(Server server) => group.Servers.TakeWhile(other => other != server).Count() * PortsPerMember;
+}
