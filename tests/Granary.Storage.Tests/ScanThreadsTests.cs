@@ -31,6 +31,30 @@ public sealed class ScanThreadsTests
     }
 
     [Fact]
+    public async Task A_long_scan_has_a_long_time_slice_and_the_threads_that_it_starts_do_not()
+    {
+        const string Statistics = "/proc/thread-self/sched";
+        var usual = Slice();
+        var hasSlices = usual is not null && Environment.OSVersion.Version >= new Version(6, 12);
+
+        Assert.Equal(hasSlices ? "20000000" : usual, await ScanThreads.Ranges.Run(Slice, Cancellation));
+        Assert.Equal(usual, await ScanThreads.Ranges.Run(SliceOfNewThread, Cancellation));
+
+        static string? Slice() => File.Exists(Statistics)
+            ? File.ReadLines(Statistics).FirstOrDefault(static line => line.StartsWith("se.slice", StringComparison.Ordinal))?.Split()[^1]
+            : null;
+
+        static string? SliceOfNewThread()
+        {
+            string? slice = null;
+            var thread = new Thread(() => slice = Slice());
+            thread.Start();
+            thread.Join();
+            return slice;
+        }
+    }
+
+    [Fact]
     public async Task An_idle_thread_exits_and_a_later_scan_starts_another()
     {
         for (var i = 0; i <= _threads.MaximumConcurrencyLevel; i++)
