@@ -54,7 +54,9 @@ internal sealed class RaftMember : IAsyncDisposable
         };
         Witnesses = new WitnessLogs(options.Times.RequestTimeout, options.Clock, logger);
         _admission = new LogAdmission(log, options);
-        Client = new PeerClient(_gate, options.Times, Witnesses.Record, logger);
+
+        // A member that is down is reported once, by the default store.
+        Client = new PeerClient(_gate, options.Times, Witnesses.Record, options.Host is null ? logger : NullLogger.Instance);
         _transport = new NetworkTransport(Client, Published);
         var states = new ClusterStateServer(_raft, log, View);
         _handover = new LeaderHandover(_raft, log, View, Client, states, logger);

@@ -49,7 +49,8 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
     public async Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner) =>
         AsEtcd(await EngineErrors.Map(registry.Add(peerUrls, isLearner ? options.MaxLearners : null)));
 
-    public Task SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls, Caller caller) => EngineErrors.Map(registry.SetPeerUrls(id, peerUrls));
+    public Task SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls, Caller caller) =>
+        EngineErrors.Map(registry.SetPeerUrls(id, peerUrls));
 
     public async Task Promote(ulong id, CancellationToken cancellationToken)
     {

@@ -7,7 +7,8 @@ using Orleans.Runtime;
 namespace Granary.Api.Services;
 
 /// <summary>This silo's watch hub, and streams of watchers at it.</summary>
-internal sealed class Watches(StoreGrainFactory grains, ILocalSiloDetails silo, WatchStreams streams, WatchBudget budget, ApiOptions options)
+internal sealed class Watches(
+    StoreGrainFactory grains, ILocalSiloDetails silo, WatchStreams streams, WatchBudget budget, ApiOptions options)
 {
     public IWatchHubGrain Hub { get; } = grains.GetGrain<IWatchHubGrain>(silo.SiloAddress.ToParsableString());
 

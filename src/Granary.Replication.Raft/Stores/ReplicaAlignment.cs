@@ -74,7 +74,8 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
         {
             if (next.Find(id) is { } row)
             {
-                row.IsLeaving |= KeepsQuorum(current, id);
+                // One at a time, because the check holds only for the next configuration.
+                row.IsLeaving |= !next.Members.Any(static other => other.IsLeaving) && KeepsQuorum(current, id);
             }
             else if (!next.Removed.Contains(id))
             {

@@ -12,7 +12,8 @@ namespace Granary.Grains.KeyRanges.CrossRange;
 /// range is retired while the holder waits for it, the holder keeps what it has and continues with that range's successors. It never starts over, so changes
 /// of the map cannot starve it.
 /// </remarks>
-internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory grains, LatchTable latches, TimeSpan lifetime) : IAsyncDisposable
+internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory grains, LatchTable latches, TimeSpan lifetime)
+    : IAsyncDisposable
 {
     private readonly Guid _id = latches.Open(lifetime);
     private readonly List<RangeId> _held = [];

@@ -9,7 +9,7 @@ using Granary.Replication.Raft.Stores;
 
 namespace Granary.Hosting.NamedStores.Replicas;
 
-/// <summary>A named store's members as its clients see them: its replicas, with the store's own URLs. A client cannot change them.</summary>
+/// <summary>A named store's members as its clients see them: its replicas, with the store's own URLs. They are read-only.</summary>
 internal sealed class NamedStoreMembers(ClusterMembers members, StoreCatalog catalog, ulong storeId) : IMembers
 {
     public int Version => members.Version;

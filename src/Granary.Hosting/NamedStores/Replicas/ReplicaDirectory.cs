@@ -27,6 +27,12 @@ internal static class ReplicaDirectory
         var (store, replica) = Find(state);
         var path = environment.Directories.PathOf(storeId);
         var raft = new RaftDirectory(DataDirectory.RaftIn(path).Path) { Remedy = Remedy(environment.Options, store.Name) };
+        if (replica.Phase == ReplicaPhase.Leaving && !(replica.HasDirectory && Directory.Exists(path)))
+        {
+            // The store's leader removes it without its help.
+            await Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken);
+        }
+
         if (!replica.HasDirectory)
         {
             if (environment.Shortage() is { } shortage)

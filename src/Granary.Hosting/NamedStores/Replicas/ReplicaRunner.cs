@@ -96,6 +96,8 @@ internal sealed partial class ReplicaRunner : IReplicaHost
         var before = Interlocked.Exchange(ref _row, row);
         if (row.IsForced && !before.IsForced)
         {
+            // A recovery can bring back a replica that was leaving.
+            _loggers.IsMuted = false;
             _forced.TrySetResult();
         }
 

@@ -92,7 +92,9 @@ internal sealed partial class StorePorts(ServerOptions options, StoreListeners l
         var urls = options.ListenClientUrls.Where(url => url.EndPoint is not null && url.IsSecure == listeners.IsSecure).ToList();
         if (urls.Count == 0 || actual is < 1 or > IPEndPoint.MaxPort)
         {
-            errors[port] = urls.Count == 0 ? "--listen-client-urls has no IP address" : $"with --store-port-offset, port {port} is too high";
+            errors[port] = urls.Count == 0
+                ? "--listen-client-urls has no IP address"
+                : $"with --store-port-offset, port {port} is too high";
             return null;
         }
 
