@@ -22,7 +22,12 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
             await group.DisposeAsync();
         }
 
+        OnGroupsDisposed();
         GC.SuppressFinalize(this);
+    }
+
+    protected virtual void OnGroupsDisposed()
+    {
     }
 
     /// <summary>Disposes of a group after the test.</summary>

@@ -6,9 +6,11 @@ namespace Granary.Cluster.Tests;
 /// <summary>A watch of one key that does not reconnect, so that it fails if its member closes the connection.</summary>
 internal sealed class OpenWatch(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call) : IDisposable
 {
-    public static async Task<OpenWatch> Start(Server server, string key, Metadata? headers = null)
+    public static Task<OpenWatch> Start(Server server, string key, Metadata? headers = null) => Start(server.Channel, key, headers);
+
+    public static async Task<OpenWatch> Start(ChannelBase channel, string key, Metadata? headers = null)
     {
-        var call = new Watch.WatchClient(server.Channel).Watch(headers, deadline: DateTime.UtcNow.AddMinutes(5));
+        var call = new Watch.WatchClient(channel).Watch(headers, deadline: DateTime.UtcNow.AddMinutes(5));
         await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8(key) } });
         var watch = new OpenWatch(call);
         Assert.True((await watch.Next()).Created);

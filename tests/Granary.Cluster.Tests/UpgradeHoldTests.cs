@@ -47,7 +47,7 @@ public sealed class UpgradeHoldTests : GroupTest
         }
 
         await AwaitCurrentVersion(group);
-        Assert.Equal((3, false), await VersionOf(group.Servers[2]));
+        Assert.Equal((4, false), await VersionOf(group.Servers[2]));
 
         async Task RestartAll(string? program, params string[] flags)
         {

@@ -1,5 +1,6 @@
 using CsCheck;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.Reads;
 using Granary.Mvcc.Errors;
 
 namespace Granary.Grains.Tests.KeyRanges;
@@ -31,6 +32,48 @@ public sealed class ResponseBudgetTests
         await behind;
         Assert.Equal(4 * Small, budget.Bytes);
         Assert.True(second.TryTake());
+    }
+
+    [Fact]
+    public async Task A_named_store_waits_at_half_of_the_budget_and_does_not_hold_up_another()
+    {
+        var silo = new ResponseBudget(8 * Small, maxReading: 10);
+        var greedy = silo.ForStore();
+        var held = new ResponseReservation(greedy);
+        Assert.True(held.TryTake());
+        held.GrowTo(2 * Small);
+        using var further = new ResponseReservation(greedy);
+        var waiting = further.Take(Cancellation);
+
+        var other = new ResponseReservation(silo.ForStore());
+        Assert.True(other.TryTake());
+        other.GrowTo(2 * Small);
+        using var third = new ResponseReservation(silo.ForStore());
+        Assert.False(third.TryTake());
+        var passing = third.Take(Cancellation);
+        other.Dispose();
+        await passing;
+        Assert.False(further.IsTaken);
+        held.Dispose();
+        await waiting;
+    }
+
+    [Fact]
+    public async Task A_named_store_gets_half_of_the_scan_slots()
+    {
+        using var silo = new ScanSlots(running: 2, maxWaiting: 10);
+        using var greedy = silo.ForStore();
+        using var other = silo.ForStore();
+        var held = await greedy.Take(Cancellation);
+        var further = greedy.Take(Cancellation).AsTask();
+        Assert.False(further.IsCompleted);
+        using var last = await other.Take(Cancellation);
+        var ofDefault = silo.Take(Cancellation).AsTask();
+        Assert.False(ofDefault.IsCompleted);
+
+        held.Dispose();
+        (await ofDefault).Dispose();
+        (await further).Dispose();
     }
 
     [Fact]
