@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Granary.Grains.Maintenance;
+using Granary.Grains.Placement;
 using Granary.Mvcc.Policies;
 using Granary.Protos;
 using Granary.Replication.Roles;
@@ -66,7 +67,8 @@ public sealed class AutoCompactionTests
     }
 
     private static AutoCompaction Start(InProcessServer server, TimeProvider clock, AutoCompactionOptions options) =>
-        new(server.Replica, server.Services.GetRequiredService<ILeadership>(), server.Services.GetRequiredService<IGrainFactory>(), options, clock, NullLogger<AutoCompaction>.Instance);
+        new(server.Replica, server.Services.GetRequiredService<ILeadership>(), server.Services.GetRequiredService<StoreGrainFactory>(),
+            options, clock, NullLogger<AutoCompaction>.Instance);
 
     private static Task Compacted(InProcessServer server, long revision) => Eventually.Holds(
         $"it is compacted to {revision}",

@@ -36,7 +36,7 @@ internal sealed class LeaderGrains : IDisposable
         _compaction = new CompactionWorker(replica, _options, scheduler.Time, NullLogger<CompactionWorker>.Instance);
 
         // Only writes across ranges need latches.
-        _keyspace = new KeyspaceGrain(replica, log, latches: null!, _forwarded, _compaction, _options, Metrics);
+        _keyspace = new KeyspaceGrain(replica, log, latches: null!, _forwarded, _compaction, _options, Metrics, grains: null!);
     }
 
     public ValueTask<long> Fence(Caller caller) => _keyspace.Fence(caller);
