@@ -42,7 +42,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// null.
     /// </summary>
     internal GranaryClient(ICalls calls, TimeProvider time, TimeProvider? leaseTime = null) =>
-        (_calls, _time, _leaseTime, Administration) = (calls, time, leaseTime ?? time, new GranaryAdministration(calls));
+        (_calls, _time, _leaseTime, Administration) = (calls, time, leaseTime ?? time, new GranaryAdministration(calls, time));
 
     /// <inheritdoc/>
     public IGranaryAdministration Administration { get; }

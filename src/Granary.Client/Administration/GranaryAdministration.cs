@@ -5,9 +5,11 @@ using PermissionType = Granary.Protos.Permission.Types.Type;
 namespace Granary.Client;
 
 /// <summary>Implements the administration API on top of the client's calls.</summary>
-internal sealed class GranaryAdministration(ICalls calls) : IGranaryAdministration
+internal sealed class GranaryAdministration(ICalls calls, TimeProvider time) : IGranaryAdministration
 {
     public IKeyspaceAdministration Keyspace { get; } = new KeyspaceAdministration(calls);
+
+    public IStoreAdministration Stores { get; } = new StoreAdministration(calls, time);
 
     public async Task<IReadOnlyList<Member>> ListMembersAsync(CancellationToken cancellationToken)
     {

@@ -20,6 +20,10 @@ public interface IGranaryAdministration
     /// <exception cref="NotSupportedException">The object is an application's own implementation that does not provide them.</exception>
     IKeyspaceAdministration Keyspace => throw new NotSupportedException($"{GetType().Name} does not implement {nameof(Keyspace)}.");
 
+    /// <summary>The named stores of a Raft cluster. etcd does not have them.</summary>
+    /// <exception cref="NotSupportedException">The object is an application's own implementation that does not provide them.</exception>
+    IStoreAdministration Stores => throw new NotSupportedException($"{GetType().Name} does not implement {nameof(Stores)}.");
+
     /// <summary>Lists the members of the cluster.</summary>
     Task<IReadOnlyList<Member>> ListMembersAsync(CancellationToken cancellationToken = default);
 

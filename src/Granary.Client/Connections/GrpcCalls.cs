@@ -36,14 +36,26 @@ internal sealed class GrpcCalls : ICalls
 
     public bool HasTokenSource { get; }
 
-    public async Task<TResponse> Invoke<TRequest, TResponse>(
+    public Task<TResponse> Invoke<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
+        where TRequest : IMessage
+        where TResponse : class, IMessage<TResponse> =>
+        Call(method, request, affinity: null, atMost < _timeout ? atMost.Value : _timeout, cancellationToken);
+
+    public Task<TResponse> InvokePinned<TRequest, TResponse>(
+        UnaryMethod<TRequest, TResponse> method, TRequest request, Affinity affinity, TimeSpan? timeout,
+        CancellationToken cancellationToken)
+        where TRequest : IMessage
+        where TResponse : class, IMessage<TResponse> => Call(method, request, affinity, timeout ?? _timeout, cancellationToken);
+
+    private async Task<TResponse> Call<TRequest, TResponse>(
+        UnaryMethod<TRequest, TResponse> method, TRequest request, Affinity? affinity, TimeSpan timeout,
+        CancellationToken cancellationToken)
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>
     {
         using var activity = Telemetry.Source.StartActivity(method.Name, ActivityKind.Client);
         var start = _time.GetTimestamp();
-        var timeout = atMost < _timeout ? atMost.Value : _timeout;
         var renewals = 0;
         var mayBeApplied = false;
         HashSet<Endpoint>? followers = null;
@@ -52,7 +64,8 @@ internal sealed class GrpcCalls : ICalls
         var minAttemptTime = timeout / 10;
         for (var attempt = 1; ; attempt++)
         {
-            var endpoint = _endpoints.Next(out var backoff);
+            var backoff = RetryInterval;
+            var endpoint = affinity?.Endpoint ?? _endpoints.Next(out backoff);
             backoff = followers?.Contains(endpoint) == true && backoff < RetryInterval ? RetryInterval : backoff;
             if (attempt > 1 && backoff > TimeSpan.Zero)
             {
@@ -65,6 +78,7 @@ internal sealed class GrpcCalls : ICalls
                 headers = await _tokens.Headers(endpoint, AttemptTimeout(isRetryable: true), cancellationToken).ConfigureAwait(false);
                 var response = await endpoint.Unary.Call(method, request, headers, AttemptTimeout(isRetryable: method.Kind != CallKind.Write), cancellationToken).ConfigureAwait(false);
                 _endpoints.Responded(endpoint);
+                affinity?.Endpoint = endpoint;
                 Telemetry.Called(method.Name, _time.GetElapsedTime(start), attempt, StatusCode.OK);
                 return response;
             }
@@ -92,7 +106,9 @@ internal sealed class GrpcCalls : ICalls
                         _endpoints.Failed(endpoint);
                     }
 
-                    if (!_failsFast && (method.Kind != CallKind.Write || !isSent) && Remaining() > minAttemptTime * 2)
+                    // A longer timeout is for the server's work, not for reaching the server.
+                    var hasTime = Remaining() > minAttemptTime * 2 && _time.GetElapsedTime(start) < _timeout;
+                    if (!_failsFast && (method.Kind != CallKind.Write || !isSent) && hasTime)
                     {
                         continue;
                     }

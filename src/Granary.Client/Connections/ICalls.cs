@@ -20,6 +20,18 @@ internal interface ICalls : IDisposable
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>;
 
+    /// <summary>Makes one of several calls that must reach the same server. A transport without endpoints makes a plain call.</summary>
+    /// <param name="method">The method to call.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="affinity">The object that the calls share.</param>
+    /// <param name="timeout">Replaces the client's call timeout, unless it is null.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    Task<TResponse> InvokePinned<TRequest, TResponse>(
+        UnaryMethod<TRequest, TResponse> method, TRequest request, Affinity affinity, TimeSpan? timeout,
+        CancellationToken cancellationToken)
+        where TRequest : IMessage
+        where TResponse : class, IMessage<TResponse> => Invoke(method, request, cancellationToken);
+
     /// <summary>Opens a watch stream on one server. It is not resumed after an interruption.</summary>
     IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken);
 
