@@ -7,6 +7,7 @@ using Granary.Platform;
 using Granary.Server.Backups;
 using Granary.Server.Commands;
 using Granary.Server.Import;
+using Granary.Server.Stores;
 using Granary.Settings;
 
 namespace Granary.Server;
@@ -69,7 +70,7 @@ internal static class CommandLine
         Command[] commands =
         [
             serve, StatusCommand.Create(), TopCommand.Create(), RangesCommand.Create(), LimitCommand.Create(), StreamsCommand.Create(),
-            SnapshotCommand.Create(), BackupCommand.Create(),
+            StoreCommand.Create(), SnapshotCommand.Create(), BackupCommand.Create(),
             ImportCommand.Create(), CheckCommand.Create(), WhoAmICommand.Create(), CompletionCommand.Create(), version, help,
         ];
         foreach (var command in commands)

@@ -36,6 +36,12 @@ internal sealed class BackupArguments
     public void AddTo(Command command, bool readsContent = true)
     {
         command.Arguments.Add(_url);
+        AddOptionsTo(command, readsContent);
+    }
+
+    /// <summary>Adds all but the URL, for a command that gets it in another way.</summary>
+    public void AddOptionsTo(Command command, bool readsContent = true)
+    {
         command.Options.Add(_history);
         command.Options.Add(_keyFiles);
         if (readsContent)
@@ -44,11 +50,13 @@ internal sealed class BackupArguments
         }
     }
 
+    public string Url(ParseResult parsed) => parsed.GetValue(_url)!;
+
     /// <summary>The key files, in the order of the reader's keys.</summary>
     public string[] KeyFiles(ParseResult parsed) => parsed.GetValue(_keyFiles) ?? [];
 
     /// <exception cref="SettingsException">The URL or a key file cannot be used.</exception>
-    public BackupReader Open(ParseResult parsed)
+    public BackupReader Open(ParseResult parsed, string? url = null)
     {
         if (parsed.GetValue(_requireEncryption) && KeyFiles(parsed).Length == 0)
         {
@@ -57,7 +65,7 @@ internal sealed class BackupArguments
 
         try
         {
-            return new BackupReader(BackupUrl.Parse(parsed.GetValue(_url)!), [.. KeyFiles(parsed).Select(BackupSettings.ReadKey)])
+            return new BackupReader(BackupUrl.Parse(url ?? Url(parsed)), [.. KeyFiles(parsed).Select(BackupSettings.ReadKey)])
             {
                 RequiresEncryption = parsed.GetValue(_requireEncryption),
             };

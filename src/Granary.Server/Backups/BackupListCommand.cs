@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Granary.Backup.Histories;
 using Granary.Backup.Restoring;
+using Granary.Backup.Targets;
 using Granary.Server.Commands;
 
 namespace Granary.Server.Backups;
@@ -52,12 +53,24 @@ internal static class BackupListCommand
             else
             {
                 Print(checks, problems, encryption, verifies);
+                PrintNamedStores(BackupUrl.Parse(backup.Url(parsed)), cancellationToken);
             }
 
             Reports.Warn(reader.Warnings());
             return isIntact || !verifies ? 0 : 1;
         }, cancellationToken));
         return command;
+    }
+
+    private static void PrintNamedStores(BackupUrl url, CancellationToken cancellationToken)
+    {
+        using var target = url.Open();
+        var names = target.List("stores/", after: "", cancellationToken).Select(static one => one.Name.Split('/'))
+            .Where(static path => path.Length > 2).Select(static path => Reports.Name(path[1])).Distinct().Order(StringComparer.Ordinal);
+        if (string.Join(", ", names) is { Length: > 0 } list)
+        {
+            Console.WriteLine($"Not included are the backups of named stores, each at {url.OfStore("NAME")}: {list}.");
+        }
     }
 
     private static long BytesOf(History history) => history.Objects.Sum(static one => one.Bytes);

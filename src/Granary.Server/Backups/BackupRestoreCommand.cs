@@ -76,7 +76,8 @@ internal static class BackupRestoreCommand
         await Console.Error.WriteLineAsync($"granary: wrote revision {revision} to {path}, which `granary snapshot restore` and `etcdutl snapshot restore` accept");
     }
 
-    private static async Task<long> Export(RestoredCopy copy, string path, IWorkProgress progress, CancellationToken cancellationToken)
+    /// <summary>Writes a restored point to a new snapshot file, and returns its revision.</summary>
+    public static async Task<long> Export(RestoredCopy copy, string path, IWorkProgress progress, CancellationToken cancellationToken)
     {
         using var view = copy.Replica.View();
         using var export = await SnapshotExport.Gather(view, new SnapshotMember(1, "default", [], []), new TemporarySpace(copy.Directory), cancellationToken);

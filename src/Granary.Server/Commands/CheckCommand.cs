@@ -13,6 +13,8 @@ namespace Granary.Server.Commands;
 internal static class CheckCommand
 {
     private const int Damaged = 1;
+    private const string Restoring = "restore a snapshot into a new directory";
+    private const string Rebuilding = "start the member and run `granary store move` with it as both --from and --to";
 
     // A rough size of an entry, so that the bar for the store's entries has a total.
     private const int TypicalEntryBytes = 128;
@@ -22,7 +24,7 @@ internal static class CheckCommand
         var directory = new Argument<string>("DIR") { Description = "The data directory.", Arity = ArgumentArity.ZeroOrOne };
         var flag = new Option<string>("--data-dir") { Description = "The data directory, as an alternative to DIR.", HelpName = "DIR" };
         var command = new Command(
-            "check", "Verify a data directory offline: the checksums of the log and the store, and the consistency of keys, history, events and leases. Changes nothing. The exit code is 1 if it is damaged.")
+            "check", "Verify a data directory and its named stores offline: the checksums of the log and the store, and the consistency of keys, history, events and leases. Changes nothing. The exit code is 1 if it is damaged.")
         {
             directory, flag,
         };
@@ -42,6 +44,30 @@ internal static class CheckCommand
     {
         var directory = DataDirectory.Existing(path);
         using var held = directory.LockForReading();
+        var exitCode = await CommandErrors.Run(() => Check(directory, path, Restoring, cancellationToken), cancellationToken);
+        foreach (var replica in NamedReplicasIn(path).TakeWhile(_ => !cancellationToken.IsCancellationRequested))
+        {
+            Console.WriteLine($"named store with the ID {Path.GetFileName(replica)}:");
+            var result = await CommandErrors.Run(
+                () => Check(DataDirectory.Existing(replica), replica, Rebuilding, cancellationToken), cancellationToken);
+            exitCode = Math.Max(exitCode, result);
+        }
+
+        // An interrupt between two stores must not look like a complete check.
+        return exitCode == 0 && cancellationToken.IsCancellationRequested ? throw new OperationCanceledException() : exitCode;
+    }
+
+    // A directory with an extension is being created or deleted, and an empty one belongs to a replica that has not joined yet.
+    private static IEnumerable<string> NamedReplicasIn(string path)
+    {
+        var root = DataDirectory.NamedStoresIn(path);
+        return (Directory.Exists(root) ? Directory.GetDirectories(root) : [])
+            .Where(static replica => !Path.HasExtension(replica) && Directory.EnumerateDirectories(replica).Any())
+            .Order(StringComparer.Ordinal);
+    }
+
+    private static async Task<int> Check(DataDirectory directory, string path, string remedy, CancellationToken cancellationToken)
+    {
         if (DataMigration.IsRequired(directory.Migration))
         {
             throw new SettingsException(
@@ -65,7 +91,7 @@ internal static class CheckCommand
         if (check.Found > 0)
         {
             await Console.Error.WriteLineAsync(
-                $"granary: {directory.Path} is damaged: {check.Found} inconsistencies. Keep a copy of it, then restore a snapshot into a new directory.");
+                $"granary: {directory.Path} is damaged: {check.Found} inconsistencies. Keep a copy of it, then {remedy}.");
             return Damaged;
         }
 

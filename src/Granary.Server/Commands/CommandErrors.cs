@@ -16,7 +16,8 @@ internal static class CommandErrors
     private const int Failed = 1;
     private const int Interrupted = 130;
 
-    public static async Task<int> Run(Func<Task<int>> command, CancellationToken cancellationToken)
+    public static async Task<int> Run(
+        Func<Task<int>> command, CancellationToken cancellationToken, string afterInterrupt = "nothing unfinished was left in place")
     {
         try
         {
@@ -24,7 +25,7 @@ internal static class CommandErrors
         }
         catch (Exception exception) when (exception is OperationCanceledException || (exception is GranaryException && cancellationToken.IsCancellationRequested))
         {
-            await Console.Error.WriteLineAsync("granary: interrupted; nothing unfinished was left in place");
+            await Console.Error.WriteLineAsync($"granary: interrupted; {afterInterrupt}");
             return Interrupted;
         }
         catch (BoltDamagedException exception)

@@ -21,6 +21,12 @@ internal sealed class CredentialArguments(string server, string prefix = "")
         HelpName = "PASSWORD",
     };
 
+    private readonly Option<string> _passwordFile = new($"--{prefix}password-file")
+    {
+        Description = $"A file with the password, instead of --{prefix}password.",
+        HelpName = "FILE",
+    };
+
     private readonly Option<string> _tokenFile = new($"--{prefix}token-file")
     {
         Description = $"A file with the token of an identity provider that {server} trusts, instead of --{prefix}user.",
@@ -38,7 +44,7 @@ internal sealed class CredentialArguments(string server, string prefix = "")
 
     public void AddTo(Command command)
     {
-        foreach (var option in (Option[])[_user, _password, _tokenFile, _authority, _certificate, _key])
+        foreach (var option in (Option[])[_user, _password, _passwordFile, _tokenFile, _authority, _certificate, _key])
         {
             command.Options.Add(option);
         }
@@ -49,6 +55,13 @@ internal sealed class CredentialArguments(string server, string prefix = "")
     public EndpointOptions Read(ParseResult parsed, string endpoint, string? defaultUser = null, string? defaultPassword = null)
     {
         var (user, password, tokenFile) = (parsed.GetValue(_user), parsed.GetValue(_password), parsed.GetValue(_tokenFile));
+        if (parsed.GetValue(_passwordFile) is { } path)
+        {
+            password = password is null
+                ? PasswordFile.Read(_passwordFile.Name, path)
+                : throw UsageErrors.Exception($"pass either {_password.Name} or {_passwordFile.Name}");
+        }
+
         if (string.IsNullOrEmpty(tokenFile))
         {
             (user, password) = Login(user, password, defaultUser, defaultPassword);

@@ -23,6 +23,7 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           ranges      List, split and merge key ranges
           limit       Set quotas of prefixes and request rates of users
           streams     Show the subscriptions of grains, or skip a failing revision
+          store       Create, list, move and delete named stores
           snapshot    Restore or inspect a snapshot file
           backup      Restore, recover from, list or verify a continuous backup
           import      Copy the data of a running etcd
@@ -31,7 +32,6 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           completion  Print a shell completion script
           version     Print the version
           help        Show the flags of a command: granary help serve
-
         Examples:
           granary --data-dir data                              Serve on localhost:2379
           granary snapshot restore backup.db --data-dir data   Restore a snapshot

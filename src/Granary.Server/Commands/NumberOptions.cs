@@ -9,10 +9,12 @@ internal static class NumberOptions
     public static Option<long?> Count(string name, string description, long minimum = 0, long maximum = long.MaxValue) =>
         Create(name, "N", description, text => FlagValues.Count(text, minimum, maximum));
 
-    public static Option<long?> Size(string name, string description) =>
-        Create(name, "SIZE", description, static text => FlagValues.Bytes(text));
+    public static Option<long?> Size(string name, string description, long minimum = 1) =>
+        Create(name, "SIZE", description, text => FlagValues.Bytes(text, minimum));
 
-    private static Option<long?> Create(string name, string helpName, string description, Func<string, long> parse) => new(name)
+    public static Option<TimeSpan?> Duration(string name, string description) => Create(name, "DURATION", description, FlagValues.Duration);
+
+    private static Option<T?> Create<T>(string name, string helpName, string description, Func<string, T> parse) where T : struct => new(name)
     {
         Description = description,
         HelpName = helpName,

@@ -24,24 +24,36 @@ internal sealed class RestoreArguments
 
     public void AddTo(Command command)
     {
+        AddDataOptionsTo(command);
+        _member.AddTo(command);
+    }
+
+    /// <summary>Adds only the options that change the restored data.</summary>
+    public void AddDataOptionsTo(Command command)
+    {
         foreach (var option in (Option[])[_authDisabled, _bump, _mark])
         {
             command.Options.Add(option);
         }
-
-        _member.AddTo(command);
     }
 
     /// <summary>Returns the values, the arguments to add to the serve command, and the settings of a member of a new cluster.</summary>
     /// <exception cref="SettingsException">The flags contradict each other.</exception>
     public (bool AuthDisabled, ulong BumpRevision, string ServeArguments, ServerOptions? Founder) Read(ParseResult parsed)
     {
+        var (authDisabled, bump) = ReadDataOptions(parsed);
+        var (serving, founder) = _member.Check(parsed);
+        return (authDisabled, bump, serving, founder);
+    }
+
+    /// <exception cref="SettingsException">The flags contradict each other.</exception>
+    public (bool AuthDisabled, ulong BumpRevision) ReadDataOptions(ParseResult parsed)
+    {
         if (parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
         {
             throw new SettingsException(parsed.GetValue(_mark) ? "--bump-revision is required with --mark-compacted" : "--mark-compacted is required with --bump-revision");
         }
 
-        var (serving, founder) = _member.Check(parsed);
-        return (parsed.GetValue(_authDisabled), (ulong)(parsed.GetValue(_bump) ?? 0), serving, founder);
+        return (parsed.GetValue(_authDisabled), (ulong)(parsed.GetValue(_bump) ?? 0));
     }
 }

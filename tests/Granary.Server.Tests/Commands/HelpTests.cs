@@ -84,6 +84,7 @@ public sealed class HelpTests
         [
             [], ["serve"], ["status"], ["top"], ["ranges", "list"], ["ranges", "split"], ["ranges", "merge"], ["limit", "set"], ["limit", "list"], ["limit", "remove"],
             ["streams"], ["streams", "skip"],
+            .. "create list set delete undelete move drain rebalance recover".Split(' ').Select(static verb => (string[])["store", verb]),
             ["snapshot", "restore"], ["snapshot", "status"], ["backup", "restore"], ["backup", "recover"], ["backup", "changes"], ["backup", "list"], ["backup", "verify"],
             ["import"], ["check"], ["whoami"], ["completion"],
         ];

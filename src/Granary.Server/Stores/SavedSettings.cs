@@ -1,0 +1,81 @@
+using Google.Protobuf;
+using Granary.Backup.Format;
+using Granary.Backup.Targets;
+using Granary.Client;
+using Granary.Protos.Admin;
+using Granary.Server.Commands;
+using Grpc.Core;
+
+namespace Granary.Server.Stores;
+
+/// <summary>Uses the settings in a named store's backup as the defaults of a store that is created from it.</summary>
+internal static class SavedSettings
+{
+    /// <summary>Returns empty settings if the backup has none that can be used.</summary>
+    public static StoreSettings Read(string url, ulong storeId, bool requiresEncryption, CancellationToken cancellationToken)
+    {
+        using var target = BackupUrl.Parse(url).Open();
+        try
+        {
+            var saved = StoreSettingsObject.Read(target, storeId, cancellationToken);
+            if (saved is null || !requiresEncryption)
+            {
+                return saved ?? new();
+            }
+
+            Reports.Warn(["the store's settings in the backup are not encrypted, so --require-encryption ignores them"]);
+        }
+        catch (InvalidProtocolBufferException)
+        {
+            Reports.Warn(["the store's settings in the backup are damaged, and are ignored"]);
+        }
+
+        return new();
+    }
+
+    /// <summary>Returns a request that has passed a dry run. It has the saved port and replicas where the cluster accepts them.</summary>
+    public static async Task<StoreCreateRequest> Complete(
+        StoreCreateRequest request, StoreSettings saved, StoreSession session, CancellationToken cancellationToken)
+    {
+        var candidates = (
+            from keepsReplicas in (bool[])[true, false]
+            from keepsPort in (bool[])[true, false]
+            select Merge(request.Settings, saved, keepsReplicas, keepsPort)).Distinct().ToList();
+        List<string> reasons = [];
+        for (var i = 0; ; i++)
+        {
+            var check = new StoreCreateRequest(request) { Settings = candidates[i], DryRun = true };
+            try
+            {
+                await session.Call(admin => admin.CreateFromSnapshotAsync(check, Stream.Null, progress: null, cancellationToken));
+                Reports.Warn(reasons.Distinct().Select(static reason => $"a default replaces a setting of the backup ({reason})"));
+                return new StoreCreateRequest(request) { Settings = candidates[i] };
+            }
+            catch (GranaryException exception) when (
+                i + 1 < candidates.Count && exception.StatusCode is StatusCode.FailedPrecondition or StatusCode.InvalidArgument)
+            {
+                reasons.Add(session.Explain(exception));
+            }
+        }
+    }
+
+    private static StoreSettings Merge(StoreSettings given, StoreSettings saved, bool keepsReplicas, bool keepsPort)
+    {
+        var merged = saved.Clone();
+        if (!keepsReplicas)
+        {
+            merged.ClearReplicas();
+        }
+
+        if (!keepsPort)
+        {
+            merged.ClearPort();
+        }
+
+        // Protobuf's merge would combine the two lists of clients, and the two kinds of retention.
+        merged.MergeFrom(given);
+        merged.Clients = given.Clients ?? saved.Clients;
+        merged.Retention = given.Retention ?? saved.Retention;
+        return merged;
+    }
+}

@@ -1,0 +1,111 @@
+using System.CommandLine;
+using Granary.Protos.Admin;
+using Granary.Server.Commands;
+using Granary.Settings;
+
+namespace Granary.Server.Stores;
+
+/// <summary>The options for a store's settings, and the arguments that several of its commands share.</summary>
+internal sealed class StoreArguments
+{
+    private readonly Option<long?> _replicas =
+        NumberOptions.Count("--replicas", "1, 3 or 5. A new store gets 3, or one on every member while there are fewer.", 1, int.MaxValue);
+
+    private readonly Option<long?> _port = NumberOptions.Count(
+        "--port",
+        "The store's port at every member; 0 for none. A new store gets a free one, or none with the server's --advertise-store-urls.",
+        maximum: ushort.MaxValue);
+
+    private readonly Option<string[]> _clients = new("--allow-client")
+    {
+        Description = "The common name of a client certificate that may connect, or '*' for all clients. Repeat it for the whole list.",
+        HelpName = "NAME",
+    };
+
+    private readonly Option<long?> _quota = NumberOptions.Size(
+        "--quota-backend-bytes",
+        "Size of the data and its history at which the NOSPACE alarm is raised; negative for no quota, 0 for the server's.",
+        minimum: long.MinValue);
+
+    private readonly Option<string> _mode = new("--auto-compaction-mode")
+    {
+        Description = "Whether --auto-compaction-retention is a time or a number of revisions. [default: periodic]",
+        HelpName = "periodic|revision",
+    };
+
+    private readonly Option<string> _retention = new("--auto-compaction-retention")
+    {
+        Description = "History to keep: hours, a duration such as 30m, or a number of revisions; 0 for all. A new store gets the server's.",
+        HelpName = "AMOUNT",
+    };
+
+    public static Argument<string> Name() => new("NAME") { Description = "The name of the store." };
+
+    public static Option<bool> NoWait() => new("--no-wait") { Description = "Return when the cluster has accepted the change." };
+
+    public static Option<string> Member(string name, string description) =>
+        new(name) { Description = $"{description}, by name or hexadecimal ID.", HelpName = "MEMBER", Required = true };
+
+    /// <summary>Finds a member as the server does, and returns its name in listings.</summary>
+    public static string NameOfMember(StoreListResponse listed, string given) =>
+        listed.Members.FirstOrDefault(member => $"{member.Id:x}" == given)?.Name ?? given;
+
+    public void AddTo(Command command)
+    {
+        foreach (var option in (Option[])[_port, _replicas, _clients, _quota, _mode, _retention])
+        {
+            command.Options.Add(option);
+        }
+    }
+
+    /// <summary>Returns only the settings that were given.</summary>
+    public StoreSettings Read(ParseResult parsed)
+    {
+        var settings = new StoreSettings { Retention = RetentionOf(parsed.GetValue(_mode), parsed.GetValue(_retention)) };
+        if (parsed.GetValue(_replicas) is { } replicas)
+        {
+            settings.Replicas = (int)replicas;
+        }
+
+        if (parsed.GetValue(_port) is { } port)
+        {
+            settings.Port = (int)port;
+        }
+
+        if (parsed.GetValue(_quota) is { } quota)
+        {
+            settings.QuotaBytes = quota;
+        }
+
+        if (parsed.GetValue(_clients) is { Length: > 0 } names)
+        {
+            settings.Clients = new StoreClients { CommonNames = { names } };
+        }
+
+        return settings;
+    }
+
+    private StoreRetention? RetentionOf(string? mode, string? amount)
+    {
+        if (amount is null)
+        {
+            return mode is null ? null : throw UsageErrors.Exception($"{_mode.Name} needs {_retention.Name}");
+        }
+
+        var kind = mode?.ToLowerInvariant() switch
+        {
+            null or "periodic" => AutoCompactionMode.Periodic,
+            "revision" => AutoCompactionMode.Revision,
+            _ => throw UsageErrors.Exception($"{_mode.Name}: \"{mode}\" is neither periodic nor revision"),
+        };
+        try
+        {
+            var kept = Flags.AutoCompaction(kind, amount);
+            return new() { Milliseconds = (long)Math.Ceiling(kept.RetentionPeriod.TotalMilliseconds), Revisions = kept.RetentionRevisions };
+        }
+        catch (FormatException exception)
+        {
+            throw UsageErrors.Exception($"{_retention.Name}: {exception.Message}");
+        }
+    }
+}

@@ -1,0 +1,115 @@
+using System.Globalization;
+using Granary.Protos.Admin;
+using Granary.Server.Commands;
+
+namespace Granary.Server.Stores;
+
+/// <summary>Describes named stores for people.</summary>
+internal static class StoreReport
+{
+    public static void PrintList(StoreListResponse listed)
+    {
+        if (listed.Stores.Count == 0)
+        {
+            Console.WriteLine("There are no named stores. `granary store create NAME` creates one.");
+        }
+        else
+        {
+            string[] heads = ["store", "state", "endpoint", "replicas", "leader", "size", "revision"];
+            Reports.Print(Reports.Table(5, heads, listed.Stores.Select(RowOf)));
+        }
+
+        foreach (var line in listed.Stores.SelectMany(static store => NotesOf(store).Select(note => $"{store.Name}: {note}")))
+        {
+            Console.WriteLine(line);
+        }
+
+        Reports.Print(Reports.Table(2, ["member", "state", "replicas", "max replicas", "leaders"], listed.Members.Select(RowOf)));
+    }
+
+    public static void PrintDetails(StoreStatus store)
+    {
+        var settings = store.Settings;
+        Console.WriteLine($"The store {store.Name} (ID {store.Id:x16}) is {Lower(store.State)}.");
+        if (store.PurgeTime == 0)
+        {
+            Field("endpoints", string.Join(',', store.Endpoints));
+            Field("leader", store.Leader.Length > 0 ? Reports.Name(store.Leader) : "none");
+            Field("size", $"{Reports.Size(store.SizeBytes)} at revision {store.Revision}");
+            Field("replicas", $"{store.Replicas.Count} of {settings.Replicas}: {string.Join("; ", store.Replicas.Select(Describe))}");
+        }
+
+        Field("quota", settings.QuotaBytes < 0 ? "none" : Reports.Size(settings.QuotaBytes));
+        Field("history", Describe(settings.Retention));
+        Field("clients", string.Join(", ", settings.Clients.CommonNames.Select(Reports.Name).DefaultIfEmpty("*")));
+        foreach (var note in NotesOf(store))
+        {
+            Field("note", note);
+        }
+
+        static void Field(string label, string text) => Console.WriteLine($"  {label + ':',-11}{text}");
+    }
+
+    /// <summary>The replicas that are not serving, and what keeps them from it.</summary>
+    public static string ProgressOf(StoreStatus store)
+    {
+        var changing = store.Replicas.Where(static replica => replica is not { Phase: StoreReplica.Types.Phase.Serving, Open: true });
+        var state = Lower(store.State) + (store.Leader.Length == 0 ? ", waiting for a leader, which needs a majority of the replicas" : "");
+        return string.Join("; ", [state, .. changing.Select(Describe), .. NotesOf(store)]);
+    }
+
+    public static IEnumerable<string> NotesOf(StoreStatus store) => store.PurgeTime != 0
+        ? [$"its data is kept until {Time(DateTimeOffset.FromUnixTimeSeconds(store.PurgeTime))}"]
+        : store.Replicas.Where(static replica => replica.Error.Length > 0)
+            .Select(static replica => $"the replica on {Reports.Name(replica.Member)} is not open: {replica.Error}").Concat(store.Errors);
+
+    public static string Describe(PlannedMove move) => (Reports.Name(move.From), Reports.Name(move.To)) switch
+    {
+        ("", var to) => $"{move.Store}: add a replica on {to}",
+        (var from, "") => $"{move.Store}: remove the replica on {from}",
+        var (from, to) when from == to => $"{move.Store}: rebuild the replica on {to}",
+        var (from, to) => $"{move.Store}: move a replica from {from} to {to}",
+    };
+
+    public static string Describe(StoreReplica replica) => Reports.Name(replica.Member) + replica switch
+    {
+        { Phase: StoreReplica.Types.Phase.Leaving } => " is leaving",
+        { Open: true } => $" is {Lower(replica.Phase)} at revision {replica.Revision}",
+        { Phase: StoreReplica.Types.Phase.Joining } => $" is joining, and has received {Reports.Size(replica.ReceivedBytes)}",
+        _ => " is not open",
+    };
+
+    public static string Time(DateTimeOffset time) => time.ToString("u", CultureInfo.InvariantCulture);
+
+    private static string Describe(StoreRetention retention) => retention switch
+    {
+        { Revisions: > 0 } => $"{Reports.Count(retention.Revisions)} revisions",
+        { Milliseconds: 0 } => "kept until a client compacts it",
+        _ when retention.Milliseconds % TimeSpan.MillisecondsPerHour == 0 => $"{retention.Milliseconds / TimeSpan.MillisecondsPerHour}h",
+        _ => FormattableString.Invariant($"{retention.Milliseconds / 1000.0}s"),
+    };
+
+    private static string Lower<T>(T value)
+        where T : struct, Enum => value.ToString().ToLowerInvariant();
+
+    private static string[] RowOf(StoreStatus store) =>
+    [
+        store.Name,
+        Lower(store.State),
+        store.Endpoints.FirstOrDefault(""),
+        string.Join(", ", store.Replicas.Select(static replica =>
+            Reports.Name(replica.Member) + (replica.Phase == StoreReplica.Types.Phase.Serving ? "" : $" ({Lower(replica.Phase)})"))),
+        Reports.Name(store.Leader),
+        store.Revision == 0 ? "" : Reports.Size(store.SizeBytes),
+        store.Revision == 0 ? "" : store.Revision.ToString(CultureInfo.InvariantCulture),
+    ];
+
+    private static string[] RowOf(StoreMember member) =>
+    [
+        Reports.Name(member.Name),
+        (member.Responds ? "up" : "down") + (member.Drained ? ", drained" : ""),
+        Reports.Count(member.Replicas),
+        Reports.Count(member.MaxReplicas),
+        Reports.Count(member.Leaders),
+    ];
+}

@@ -1,0 +1,166 @@
+using Granary.Client;
+using Granary.Protos.Admin;
+using Granary.TestSupport;
+
+namespace Granary.Server.Tests.Commands;
+
+/// <summary>The life cycle of named stores on one member, from the command line.</summary>
+public sealed class StoreCommandTests : StoreCommandTest
+{
+    [Fact]
+    public async Task A_new_store_serves_etcdctl_and_appears_in_the_list_and_in_the_metrics_of_the_alerts()
+    {
+        await Cluster.Found(1, Cancellation);
+        Expect(0, $"etcdctl --endpoints {Cluster.AddressOf("team-a", First)} ", await Create("team-a"));
+        Expect(0, "OK", await Etcdctl("team-a", "put greeting hello"));
+        Assert.Matches($@"team-a\W+ready.*{First.MemberName}.* 2 ", (await Store("list")).Output);
+
+        var metrics = await PlainHttp.Get($"{First.Address}/metrics", Cancellation);
+        var alerts = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "silo-config", "telemetry", "alerts.yml"), Cancellation);
+        var names = alerts.Split(' ', '(', ')').Where(static word => word.StartsWith("granary_named_", StringComparison.Ordinal)).ToList();
+        Assert.NotEmpty(names);
+        Assert.All(names, name => Assert.Contains($"{name}{{store=\"team-a\"}}", metrics, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_declaration_waits_for_the_cluster_and_later_changes_only_the_given_settings()
+    {
+        Cluster.Prepare(Cluster.Group.Prepare(1)[0]);
+        var password = Path.Combine(Directory.CreateDirectory(First.Home).FullName, "password");
+        await File.WriteAllTextAsync(password, "secret\n", Cancellation);
+        var declaring = Tool.StartGranary(
+            "store", "create", "a", $"--port={Cluster.PortOf("a")}", "--retry-for=2m", "--root-password-file", password, Endpoints);
+        Assert.StartsWith("granary: retrying", await declaring.StandardError.ReadLineAsync(Cancellation), StringComparison.Ordinal);
+        await First.StartAgain(Cancellation);
+        Expect(0, "is ready", await Tool.End(declaring, Cancellation));
+        Expect(0, "OK", await Etcdctl("a", "--user root:secret put k v"));
+
+        Expect(0, "500 revisions", await Store("set a --auto-compaction-mode revision --auto-compaction-retention 500"));
+        Expect(1, "exists already", await Create("a"));
+        var declared = StoreStatus.Parser.ParseJson((await Create("a", "--or-set", "--quota-backend-bytes", "-1", "--json")).Output);
+        Assert.Equal((-1, 500, 2), (declared.Settings.QuotaBytes, declared.Settings.Retention.Revisions, declared.Revision));
+        Expect(1, "user name is empty", await Etcdctl("a", "get k"));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Bad_input_names_its_cause_and_creates_nothing()
+    {
+        await Cluster.Found(1, Cancellation);
+        Expect(1, "granary: \"Team_A\" is not a store's name", await Create("Team_A"));
+        Expect(1, "needs 3 members", await Create("a", "--replicas=3"));
+        Expect(2, "--auto-compaction-retention:", await Create("a", "--auto-compaction-retention=soon"));
+        Expect(2, "--to-revision needs --from", await Create("a", "--to-revision=2"));
+        Expect(1, "does not exist", await Create("a", "--from=missing.db"));
+        Expect(1, "is empty", await Create("a", "--root-password-file=/dev/null"));
+        Expect(2, "at least one setting", await Store("set a"));
+        Expect(1, "there is no store", await Store("list a"));
+        Expect(0, "no named stores", await Store("list --deleted"));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Deleting_needs_a_confirmation_and_can_be_undone_until_the_purge()
+    {
+        await Cluster.Found(1, Cancellation);
+        await Cluster.Create("a", Cancellation);
+        await Etcdctl("a", "put k kept");
+        Expect(2, "pass --yes", await Store("delete a"));
+        Expect(1, "there is no store", await Store("delete --yes", ""));
+        Expect(1, "nothing was changed", await DeleteAtTerminal("y\r"));
+        Expect(130, "interrupted", await DeleteAtTerminal("\u0003"));
+        Expect(0, "granary store undelete a", await DeleteAtTerminal("a\r"));
+        Expect(0, "a: its data is kept until", await Store("list --deleted"));
+        Expect(0, "The store a ", await Store("undelete a"));
+        Expect(0, "kept", await Etcdctl("a", "get k"));
+        Expect(0, "and its data are deleted", await Store("delete a --purge --yes"));
+        Expect(1, "no deleted store", await Store("undelete a"));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_snapshot_of_etcd_becomes_a_store_unless_it_is_damaged()
+    {
+        await using var etcd = await TestSupport.Server.Start(Product.Etcd, Cancellation);
+        Expect(1, "upgrade every member", await Tool.Granary(Cancellation, "store", "list", "--endpoints", etcd.Address));
+        await using var client = new GranaryClient(etcd.Address);
+        var value = new string('v', 1_200_000);
+        await client.PutAsync("large", value, cancellationToken: Cancellation);
+        var snapshot = Path.Combine(etcd.Home, "snapshot.db");
+        Expect(0, "saved", await Tool.Etcdctl(etcd, Cancellation, "snapshot", "save", snapshot));
+        var bytes = await File.ReadAllBytesAsync(snapshot, Cancellation);
+        bytes[bytes.Length / 2] ^= 1;
+        await File.WriteAllBytesAsync(snapshot + ".damaged", bytes, Cancellation);
+        await Cluster.Found(1, Cancellation);
+
+        Expect(1, "the snapshot", await Create("a", "--from", snapshot + ".damaged"));
+        Expect(0, "at revision 1002", await Create("a", "--from", snapshot, "--bump-revision=1000", "--mark-compacted"));
+        Assert.Equal(value, (await Etcdctl("a", "get large --print-value-only")).Output.Trim());
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_backup_restores_a_point_with_the_settings_that_still_fit()
+    {
+        Cluster.Prepare(Cluster.Group.Prepare(1)[0]);
+        var backup = Path.Combine(First.Home, "backup");
+        var ofStore = Path.Combine(backup, "stores", "a");
+        First.Flags.Add($"--backup-url={backup}");
+        First.Flags.Add("--backup-interval=1s");
+        await First.StartAgain(Cancellation);
+        Expect(0, "is ready", await Create("a", "--quota-backend-bytes=50MB", "--auto-compaction-retention=2"));
+        await AwaitBackup(revision: 1);
+        await Etcdctl("a", "put k first");
+        await Etcdctl("a", "put k second");
+        await AwaitBackup(revision: 3);
+        Expect(0, "stores/NAME: a.", await Tool.Granary(Cancellation, "backup", "list", backup));
+
+        string[] retention = ["--auto-compaction-mode=revision", "--auto-compaction-retention=9"];
+        Expect(0, "50 MB", await Create("b", ["--from", ofStore, "--to-revision=2", .. retention]));
+        Expect(0, "first", await Etcdctl("b", "get k"));
+        Expect(0, "belongs to the store a", await Store("create c --from", ofStore));
+
+        var settings = (await StatusOf("a")).Settings;
+        Expect(0, "deleted", await Store("delete a --purge --yes"));
+        Expect(0, "is ready", await Store("create a --from", ofStore));
+        Assert.Equal(settings, (await StatusOf("a")).Settings);
+        Expect(0, "second", await Etcdctl("a", "get k"));
+
+        Task AwaitBackup(int revision) => Eventually.Holds(
+            $"the backup has revision {revision}",
+            async () => (await Tool.Granary(Cancellation, "backup", "list", ofStore, "--json")).Output
+                .Contains($"\"newest\":{{\"revision\":{revision},", StringComparison.Ordinal),
+            Generous,
+            Cancellation);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task The_offline_check_finds_a_damaged_store_and_continues_with_the_others()
+    {
+        await Cluster.Found(1, Cancellation);
+        ulong[] ids = [(await Cluster.Create("a", Cancellation)).Id, (await Cluster.Create("b", Cancellation)).Id];
+        await First.Stop(Cancellation);
+        Expect(0, $"{ids.Min():x16} is consistent", await Tool.Granary(Cancellation, "check", First.DataDirectory));
+
+        await File.WriteAllTextAsync(Path.Combine(First.DataDirectory, "stores", $"{ids.Min():x16}", "store", "CURRENT"), "x", Cancellation);
+        Expect(1, $"{ids.Max():x16} is consistent", await Tool.Granary(Cancellation, "check", First.DataDirectory));
+    }
+
+    private async Task<Tool> DeleteAtTerminal(string typed)
+    {
+        var command = $"exec '{GranaryProgram.UnderTest}' store delete a {Endpoints}";
+        var terminal = Tool.Start("script", ["--quiet", "--return", "--command", command, "/dev/null"], ("TERM", "xterm"));
+        var letter = new char[1];
+        for (var shown = ""; !shown.EndsWith("to continue: ", StringComparison.Ordinal); shown += letter[0])
+        {
+            Assert.True(await terminal.StandardOutput.ReadAsync(letter, Cancellation) == 1, shown);
+        }
+
+        // The end of the input would also end the prompt.
+        await terminal.StandardInput.WriteAsync(typed.AsMemory(), Cancellation);
+        await terminal.WaitForExitAsync(Cancellation).WaitAsync(Generous, Cancellation);
+        return await Tool.End(terminal, Cancellation);
+    }
+}
