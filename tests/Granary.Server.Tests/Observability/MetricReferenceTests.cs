@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Text.RegularExpressions;
+using Granary.Client;
 using Granary.Settings;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
@@ -36,6 +37,11 @@ public sealed partial class MetricReferenceTests
             ListenPeerUrls = [ListenUrl.Parse($"http://127.0.0.1:{LoopbackPorts.Take()}")],
             ExtensiveMetrics = true,
         });
+
+        // The series of named stores appear with the first one.
+        await using var client = new GranaryClient(server.Address);
+        var stores = client.Administration.Stores;
+        await stores.CreateAsync(new() { Name = "a", Settings = new() { Port = LoopbackPorts.Take() } }, Cancellation);
 
         // The exporter omits an instrument until it has a measurement, so each gets one. An observable instrument cannot be given one. Those that may have
         // none, such as the alarms, are declared under their exported names.
