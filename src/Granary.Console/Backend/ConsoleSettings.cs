@@ -5,7 +5,7 @@ using Granary.Mvcc.Auth;
 namespace Granary.WebConsole;
 
 /// <summary>What the page needs to know before a sign-in: its settings, and the servers that it may call.</summary>
-internal sealed class ConsoleSettings(ConsoleOptions options, IIdentityProviders? providers = null)
+internal sealed class ConsoleSettings(ConsoleOptions options, IIdentityProviders? providers = null, ApiOptions? api = null)
 {
     /// <summary>
     /// The content security policy. Scripts and styles are restricted to this server, so a stored value is never executed. Requests may
@@ -26,6 +26,11 @@ internal sealed class ConsoleSettings(ConsoleOptions options, IIdentityProviders
             ["name"] = options.Name,
             ["grainDashboard"] = options is { HasGateway: true, HasGrainDashboard: true },
         };
+        if (api?.StoreName is { Length: > 0 } store)
+        {
+            settings["store"] = store;
+        }
+
         if (providers is not null)
         {
             settings["providers"] = new JsonArray([.. SignIns.Select(Describe)]);

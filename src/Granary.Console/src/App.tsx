@@ -10,6 +10,7 @@ import { KeysView } from './keys/KeysView';
 import { LeasesView } from './leases/LeasesView';
 import { LocksView } from './leases/LocksView';
 import { LiveView } from './live/LiveView';
+import { StoresView } from './stores/StoresView';
 import { StreamsView } from './streams/StreamsView';
 import { announce, Announcer } from './ui/Announcer';
 import { HelpDialog } from './ui/HelpDialog';
@@ -32,19 +33,24 @@ const shown: Record<View, Shown> = {
   access: { title: 'Access', component: AccessView },
   usage: { title: 'Usage', component: UsageView },
   streams: { title: 'Streams', component: StreamsView },
+  stores: { title: 'Stores', component: StoresView },
 };
 
+// A named store has no grains of applications, and manages no stores.
+const viewsOf = (store: string | undefined): View[] => views.filter((view) => !store || (view !== 'streams' && view !== 'stores'));
+
 export function App() {
-  const { view, params } = useStore(route);
+  const { view: wanted, params } = useStore(route);
   const { user, isAsked, isAnswering } = useStore(session);
-  const { readOnly, version } = useStore(settings);
+  const { readOnly, version, store } = useStore(settings);
+  const view = viewsOf(store).includes(wanted) ? wanted : 'keys';
   const seenBy = useStore(audience);
   const [isHelping, setHelping] = useState(false);
   const { title, component: Component } = shown[view];
 
   useEffect(() => {
-    document.title = `${title} · Granary`;
-  }, [title]);
+    document.title = [title, store, 'Granary'].filter(Boolean).join(' · ');
+  }, [title, store]);
 
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent): void => {
@@ -52,13 +58,13 @@ export function App() {
       if (isWriting || event.ctrlKey || event.altKey || event.metaKey || document.querySelector('dialog[open]')) {
         return;
       }
-      const number = Number(event.key);
+      const numbered = viewsOf(settings.value.store).find((_, index) => event.key === String((index + 1) % 10));
       if (event.key === '?') {
         setHelping(true);
       } else if (event.key === '/') {
         search();
-      } else if (number >= 1 && number <= views.length) {
-        go(views[number - 1]!);
+      } else if (numbered) {
+        go(numbered);
       } else {
         return;
       }
@@ -75,8 +81,9 @@ export function App() {
       </a>
       <header class="top">
         <span class="brand">Granary</span>
+        {store && <span class="badge">store {store}</span>}
         <nav aria-label="Views">
-          {views.map((one) => (
+          {viewsOf(store).map((one) => (
             <a key={one} href={link(one)} aria-current={one === view ? 'page' : undefined}>
               {shown[one].title}
             </a>

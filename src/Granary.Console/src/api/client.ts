@@ -49,6 +49,8 @@ export interface Settings {
   version: string;
   /** The member's name. */
   name: string;
+  /** The name of the store; absent for the default store. */
+  store?: string;
   /** Whether the server has Orleans' dashboard beside the console. */
   grainDashboard: boolean;
   /** The providers that offer a sign-in. Absent if the server trusts no issuer. */

@@ -16,13 +16,15 @@ interface FormDialogProps {
   title: ComponentChildren;
   action: string;
   fields: readonly FormField[];
+  /** Shown below the fields. */
+  children?: ComponentChildren;
   /** Returns false to keep the dialog open. */
   onSubmit: (values: Record<string, string>) => Promise<boolean | void>;
   onClose: () => void;
 }
 
 /** Asks for a few words, and does something with them. */
-export function FormDialog({ title, action, fields, onSubmit, onClose }: FormDialogProps) {
+export function FormDialog({ title, action, fields, children, onSubmit, onClose }: FormDialogProps) {
   const [values, setValues] = useState<Record<string, string>>(() => Object.fromEntries(fields.map(({ name, options, initial }) => [name, initial ?? options?.[0] ?? ''])));
   const { run, isBusy, error } = useAction(() => onSubmit(values), onClose);
   const set = (name: string, value: string): void => setValues((before) => ({ ...before, [name]: value }));
@@ -48,6 +50,7 @@ export function FormDialog({ title, action, fields, onSubmit, onClose }: FormDia
             )}
           </label>
         ))}
+        {children}
         <Failure error={error} />
         <footer>
           <button type="button" onClick={onClose}>

@@ -3,7 +3,8 @@ import { Dialog } from './Dialog';
 const keys: [string, string][] = [
   ['/', 'Go to a key or prefix'],
   ['?', 'Show this help'],
-  ['1 … 9', 'Keys, Live, Leases, Locks, Cluster, Charts, Access, Usage, Streams'],
+  ['1 … 8', 'Keys, Live, Leases, Locks, Cluster, Charts, Access, Usage'],
+  ['9 0', 'In the default store: Streams, Stores'],
   ['↑ ↓', 'In the tree: previous or next row'],
   ['→', 'Expand a folder, or move to its first child'],
   ['←', 'Collapse a folder, or move to its parent'],
