@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using Granary.Benchmarks.Load;
+using Granary.Benchmarks.Stores;
 using Granary.Benchmarks.Streams;
 using Granary.Benchmarks.Training;
 
@@ -43,6 +44,7 @@ internal static class BenchCommand
         CompareCommand.CreateClient(),
         CompareCommand.CreateInProcess(),
         CompareCommand.CreateOrleans(),
+        StoresCommand.Create(),
         StreamsCommand.Create(),
         TestServerCommand.Create(),
         MicroCommand.Create(),
@@ -113,7 +115,7 @@ internal static class BenchCommand
         new("--endpoint") { Description = "The server's client URL.", DefaultValueFactory = _ => DefaultEndpoint };
 
     // The description states the default in the syntax that the option accepts. An option's own default would be printed in .NET's format.
-    private static Option<TimeSpan?> Duration(string name, string description, TimeSpan byDefault) => new(name)
+    internal static Option<TimeSpan?> Duration(string name, string description, TimeSpan byDefault) => new(name)
     {
         Description = $"{description} [default: {byDefault.TotalSeconds}s]",
         CustomParser = static argument => Durations.Parse(argument),

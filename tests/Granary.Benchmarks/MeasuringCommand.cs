@@ -19,7 +19,7 @@ internal static class MeasuringCommand
     {
         var granary = new Option<string?>("--granary")
         {
-            Description = "The granary executable. [default: a new native build, which takes several minutes]",
+            Description = "The granary executable. [default: GRANARY_SERVER, or a new native build, which takes several minutes]",
         };
         var quick = new Option<bool>("--quick") { Description = "Use fewer keys and one round." };
         var json = FileOption("--json", "Also write all results to this file.");
@@ -32,7 +32,8 @@ internal static class MeasuringCommand
 
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            var program = Path.GetFullPath(parsed.GetValue(granary) ?? await Publish(cancellationToken));
+            var given = parsed.GetValue(granary) ?? Environment.GetEnvironmentVariable(GranaryProgram.Variable);
+            var program = Path.GetFullPath(string.IsNullOrEmpty(given) ? await Publish(cancellationToken) : given);
             Environment.SetEnvironmentVariable(GranaryProgram.Variable, program);
             var build = IsNative ? "native" : "on the runtime";
             Console.WriteLine($"Granary: {build}. {Environment.ProcessorCount} CPUs, shared by server and load generator.");

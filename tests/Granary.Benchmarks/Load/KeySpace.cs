@@ -13,7 +13,7 @@ internal sealed class KeySpace
     private readonly byte[] _firstKey;
     private readonly ByteString[] _values;
 
-    public KeySpace(int keys, int keyBytes, int valueBytes, int seed, int values = DefaultValues)
+    public KeySpace(int keys, int keyBytes, int valueBytes, int seed, int values = DefaultValues, string prefix = "")
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(keys);
         ArgumentOutOfRangeException.ThrowIfNegative(valueBytes);
@@ -22,7 +22,7 @@ internal sealed class KeySpace
 
         Seed = seed;
         Count = keys;
-        _firstKey = Encoding.ASCII.GetBytes(new string('0', digits).PadLeft(keyBytes, 'k'));
+        _firstKey = Encoding.ASCII.GetBytes(prefix + new string('0', digits).PadLeft(keyBytes, 'k'));
         Prefixes = [.. Enumerable.Range('0', 10).Select(digit => ByteString.CopyFrom([.. _firstKey[..^digits], (byte)digit]))];
 
         var random = new Random(seed);

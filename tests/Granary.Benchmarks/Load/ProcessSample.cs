@@ -33,6 +33,9 @@ internal readonly record struct ProcessSample(TimeSpan Cpu, double RssMegabytes)
     /// <summary>The resident pages of mapped files, including the program.</summary>
     public static double FileBackedMegabytes(int processId) => Field(processId, "status", "RssFile:") / 1024;
 
+    /// <summary>The proportional set size, which divides each resident page between the processes that share it.</summary>
+    public static double PssMegabytes(int processId) => Field(processId, "smaps_rollup", "Pss:") / 1024;
+
     /// <summary>What the process has read that was not in the page cache.</summary>
     public static double DiskReadMegabytes(int processId) => Field(processId, "io", "read_bytes:") / (1 << 20);
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Google.Protobuf;
 using Granary.Protos;
 using Granary.TestSupport;
@@ -10,6 +11,14 @@ internal static class ServerDisk
     /// <summary>The size of a server's data directory. The server may delete files meanwhile.</summary>
     public static double Megabytes(Server server) => new DirectoryInfo(server.DataDirectory)
         .EnumerateFiles("*", SearchOption.AllDirectories).Sum(static file => file.Exists ? file.Length : 0) / (double)(1 << 20);
+
+    /// <summary>The allocated blocks of a server's data directory, which include preallocated space and no holes.</summary>
+    public static async Task<double> AllocatedMegabytes(Server server, CancellationToken cancellationToken)
+    {
+        // If a file is deleted meanwhile, du fails but still prints the total.
+        var run = await Tool.End(Tool.Start("du", ["-sk", server.DataDirectory]), cancellationToken);
+        return double.Parse(run.Output.Split('\t')[0], CultureInfo.InvariantCulture) / 1024;
+    }
 
     /// <summary>Compacts all history, and waits until it has been removed.</summary>
     public static async Task Compact(Server server, CancellationToken cancellationToken)
