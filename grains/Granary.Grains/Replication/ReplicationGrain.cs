@@ -1,5 +1,6 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Placement;
+using Granary.Grains.Stores;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Storage.Replicas;
@@ -19,6 +20,7 @@ internal sealed class ReplicationGrain(Replica replica, ICommitLog log, IRecordR
     }
 
     public async ValueTask<ReplicatedRecords> Records(long after, CancellationToken cancellationToken) => new(
-        relay is null ? null : await relay.Read(KeyRangeGrainKey.Term(this.GetPrimaryKeyString()), after, cancellationToken),
+        relay is null ? null
+            : await relay.Read(KeyRangeGrainKey.Term(StoreGrainKey.WithoutStore(this.GetGrainId())), after, cancellationToken),
         replica.Feed.Spans.Encoded);
 }

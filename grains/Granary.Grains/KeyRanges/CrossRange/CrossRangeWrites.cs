@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Granary.Grains.KeyRanges.Batches;
+using Granary.Grains.Stores;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Limits;
@@ -31,7 +32,7 @@ internal sealed class CrossRangeWrites
     public CrossRangeWrites(GrainId grain, Replica replica, ICommitLog log, Func<RangeLatch> newLatch, KeyRangeOptions options, KeyRangeMetrics metrics)
     {
         _grain = grain;
-        _term = KeyRangeGrainKey.Term(grain.Key.ToString()!);
+        _term = KeyRangeGrainKey.Term(StoreGrainKey.WithoutStore(grain));
         _replica = replica;
         _log = log;
         _newLatch = newLatch;
