@@ -6,8 +6,9 @@ import type { StoreSettings } from './api';
 
 const units: Record<string, bigint> = { d: 86_400_000n, h: 3_600_000n, m: 60_000n, s: 1000n, ms: 1n };
 
+const field = (name: string, label: string, initial = ''): FormField => ({ name, label, initial, isOptional: true });
+
 export function fieldsOf({ port, replicas, quota_bytes: quota, retention, clients }: StoreSettings): FormField[] {
-  const field = (name: string, label: string, initial = ''): FormField => ({ name, label, initial, isOptional: true });
   return [
     field('port', 'Port', port?.toString()),
     field('replicas', 'Replicas: 1, 3 or 5', replicas?.toString()),
