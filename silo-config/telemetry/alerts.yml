@@ -152,6 +152,38 @@ groups:
           summary: "{{ $labels.instance }} has recorded a gap in the backup."
           description: "`granary backup list` shows which points cannot be restored. Raise --backup-buffer-bytes to bridge longer outages of the location."
 
+      - alert: GranaryNamedStoreReplicaNotOpen
+        expr: granary_named_store_open == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The replica of the store {{ $labels.store }} on {{ $labels.instance }} is not open."
+          description: "`granary store list {{ $labels.store }}` shows its error, or how much it has fetched."
+
+      - alert: GranaryNamedStoreNoLeader
+        expr: max by (job, store) (granary_named_store_has_leader) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The store {{ $labels.store }} has no leader."
+          description: "It accepts no writes. `granary store list {{ $labels.store }}` shows which replicas are down."
+
+      - alert: GranaryNamedStoreNearQuota
+        expr: max by (job, store) (granary_named_store_size_bytes / (granary_named_store_quota_bytes > 0)) > 0.8
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The store {{ $labels.store }} is using {{ $value | humanizePercentage }} of its quota."
+          description: "Compact it, or raise the quota with `granary store set {{ $labels.store }} --quota-backend-bytes`."
+
+      - alert: GranaryNamedStoreAlarm
+        expr: max by (job, store) (granary_named_store_alarms) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The store {{ $labels.store }} has an active alarm."
+          description: "Run `etcdctl alarm list` at the store's endpoint."
+
       - alert: GranaryFilesNearLimit
         expr: process_open_fds / process_max_fds > 0.8
         for: 10m

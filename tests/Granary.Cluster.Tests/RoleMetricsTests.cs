@@ -27,6 +27,9 @@ public sealed partial class RoleMetricsTests : RaftTest
 
            // These need subscribing grains. The Streams suite reads them.
            where !match.Value.StartsWith("granary_subscription_", StringComparison.Ordinal)
+
+           // These need a named store. The Server suite reads them.
+           where !match.Value.StartsWith("granary_named_store_", StringComparison.Ordinal)
            select match.Value,
     ];
 

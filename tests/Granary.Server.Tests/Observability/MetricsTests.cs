@@ -65,6 +65,9 @@ public sealed partial class MetricsTests
             // These need subscribing grains. The Streams suite reads them.
             asked.RemoveAll(static name => name.StartsWith("granary_subscription_", StringComparison.Ordinal));
 
+            // These need a named store. StoreCommandTests reads them.
+            asked.RemoveAll(static name => name.StartsWith("granary_named_store_", StringComparison.Ordinal));
+
             // Only a cluster with a witness has these two. The Cluster suite reads them there.
             Assert.Empty(asked.Except(names).Except(["granary_raft_witness_log_bytes", "granary_raft_witness_log_limit_bytes"]));
         }
@@ -190,7 +193,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public async Task A_lagging_member_and_a_subscriber_that_has_used_half_of_the_retention_raise_alerts()
+    public async Task A_lagging_member_a_lagging_subscriber_and_failing_named_stores_raise_alerts()
     {
         var file = Path.GetTempFileName();
         try
@@ -223,6 +226,26 @@ public sealed partial class MetricsTests
                     promql_expr_test:
                       - { expr: 'count(ALERTS{alertname="GranarySubscriberNearCompaction"})', eval_time: 5m, exp_samples: [] }
                       - { expr: 'count(ALERTS{alertname="GranarySubscriberNearCompaction"})', eval_time: 6m, exp_samples: [{ value: 2 }] }
+                  - interval: 1m
+                    input_series:
+                      - { series: 'granary_named_store_open{store="degraded", instance="a"}', values: "0+0x12" }
+                      - { series: 'granary_named_store_open{store="degraded", instance="b"}', values: "1+0x12" }
+                      - { series: 'granary_named_store_has_leader{store="degraded", instance="a"}', values: "0+0x12" }
+                      - { series: 'granary_named_store_has_leader{store="degraded", instance="b"}', values: "1+0x12" }
+                      - { series: 'granary_named_store_has_leader{store="down", instance="a"}', values: "0+0x12" }
+                      - { series: 'granary_named_store_size_bytes{store="full", instance="a"}', values: "90+0x12" }
+                      - { series: 'granary_named_store_quota_bytes{store="full", instance="a"}', values: "100+0x12" }
+                      - { series: 'granary_named_store_alarms{store="full", instance="a"}', values: "1+0x12" }
+                      - { series: 'granary_named_store_size_bytes{store="unlimited", instance="a"}', values: "90+0x12" }
+                      - { series: 'granary_named_store_quota_bytes{store="unlimited", instance="a"}', values: "-1+0x12" }
+                    promql_expr_test:
+                      - expr: count by (alertname, store) (ALERTS{alertstate="firing", store!=""})
+                        eval_time: 11m
+                        exp_samples:
+                          - { labels: '{alertname="GranaryNamedStoreReplicaNotOpen", store="degraded"}', value: 1 }
+                          - { labels: '{alertname="GranaryNamedStoreNoLeader", store="down"}', value: 1 }
+                          - { labels: '{alertname="GranaryNamedStoreNearQuota", store="full"}', value: 1 }
+                          - { labels: '{alertname="GranaryNamedStoreAlarm", store="full"}', value: 1 }
                 """,
                 Cancellation);
             var run = await Promtool("", "test", "rules", file);
