@@ -5,6 +5,7 @@
 # They listen only on localhost, because none of them requires a password.
 #
 # The members are at localhost:2379, 2389 and 2399. For a single server at localhost:2379 instead: docker compose up granary
+# Their named store team-a is at localhost:12379, 12389 and 12399. The ports of four more stores are published.
 #
 # A second cluster, with its log in PostgreSQL: docker compose --profile postgres up, then
 #   etcdctl --endpoints localhost:2381,localhost:2382,localhost:2383 put a 1, and stop the leader with docker compose kill
@@ -28,6 +29,7 @@ x-member: &member
     dockerfile: silo-config/container/Dockerfile
   environment:
     ETCD_INITIAL_CLUSTER: member-1=http://member-1:2380,member-2=http://member-2:2380,member-3=http://member-3:2380
+    GRANARY_STORE_PORTS: 12379-12383
     ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
     ETCD_ENABLE_DISTRIBUTED_TRACING: "true"
     ETCD_DISTRIBUTED_TRACING_ADDRESS: jaeger:4317
@@ -48,6 +50,7 @@ services:
       - --initial-advertise-peer-urls=http://member-1:2380
     ports:
       - "127.0.0.1:2379:2379"
+      - "127.0.0.1:12379-12383:12379-12383"
     volumes:
       - member-1:/data
 
@@ -59,8 +62,10 @@ services:
       - --listen-client-urls=http://0.0.0.0:2379
       - --advertise-client-urls=http://localhost:2389
       - --initial-advertise-peer-urls=http://member-2:2380
+      - --store-port-offset=10
     ports:
       - "127.0.0.1:2389:2379"
+      - "127.0.0.1:12389-12393:12389-12393"
     volumes:
       - member-2:/data
 
@@ -72,10 +77,33 @@ services:
       - --listen-client-urls=http://0.0.0.0:2379
       - --advertise-client-urls=http://localhost:2399
       - --initial-advertise-peer-urls=http://member-3:2380
+      - --store-port-offset=20
     ports:
       - "127.0.0.1:2399:2379"
+      - "127.0.0.1:12399-12403:12399-12403"
     volumes:
       - member-3:/data
+
+  # Declares a named store, and exits. Copy it for another store.
+  team-a:
+    build:
+      context: .
+      dockerfile: silo-config/container/Dockerfile
+    command:
+      - store
+      - create
+      - team-a
+      - --or-set
+      - --port=12379
+      - --replicas=3
+      - --retry-for=5m
+      - --endpoints=member-1:2379,member-2:2379,member-3:2379
+    healthcheck:
+      disable: true
+    depends_on:
+      - member-1
+      - member-2
+      - member-3
 
   granary:
     build:

@@ -28,6 +28,21 @@ readReplicas:
   count: 0
   # Empty for those of the other members.
   resources: {}
+  # Let them hold replicas of named stores, which adds capacity. Their volumes are then kept when their pods are removed.
+  hostStores: false
+  # Before fewer of them host stores, run `granary store drain` for the others, and set this to the number that remains.
+  confirmStoreHosts: -1
+
+# Named stores, by name. After each install and upgrade, a Job creates each one or applies its settings. Removing an entry deletes no data.
+stores: {}
+#  team-a:
+#    port: 12379                    # required; all other values are optional
+#    replicas: 3
+#    quotaBackendBytes: 2Gi
+#    autoCompactionRetention: 1h
+#    allowClients: [team-a]         # common names of client certificates, or "*" for all clients
+#    rootPassword: { existingSecret: team-a-root, secretKey: password }   # only used to create the store
+#    clientsFrom: []                # replaces networkPolicy.clientsFrom for this port
 
 postgres:
   # A Secret with the connection string, and its key.
@@ -53,9 +68,9 @@ auth:
   # A Secret with root's password, and its key.
   existingSecret: ""
   secretKey: password
-  # With tls.client.clientCertAuth: a Secret with the Job's client certificate, as tls.crt and tls.key.
+  # With tls.client.clientCertAuth: a Secret with the client certificate of this Job and those of the stores, as tls.crt and tls.key.
   clientCertSecret: ""
-  # For both Jobs of the chart: any image with a POSIX shell, od and curl. Granary's own has none of them.
+  # For this Job and the one that records the founding: any image with a POSIX shell, od and curl. Granary's own has none of them.
   image:
     repository: curlimages/curl
     tag: 8.11.1

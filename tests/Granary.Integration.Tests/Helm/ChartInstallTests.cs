@@ -59,6 +59,49 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     }
 
     [Fact]
+    public async Task A_declared_store_is_protected_and_outlives_its_entry_and_its_hosts_are_not_removed_unconfirmed()
+    {
+        const string Values = """
+            listenOnPodIP: true
+            replicas: 1
+            tls: {client: {existingSecret: server, clientCertAuth: true}}
+            auth: {enabled: true, existingSecret: root, clientCertSecret: job}
+
+            """;
+        const string Declared = Values + "stores: {team-a: {port: 12379, allowClients: [tenant], rootPassword: {existingSecret: team}}}";
+        await using var release = await Release.Prepare(store.Kubernetes, "tenants");
+        var authority = new Authority(release.Node.Volume("files"), "ca");
+        var client = authority.Issue("tenant", hasAddress: false);
+        await release.CreateTlsSecret("server", authority, authority.Issue("server", "granary.tenants.svc", hasAddress: false));
+        await release.CreateTlsSecret("job", authority, authority.Issue("job", hasAddress: false));
+        await release.CreateSecret("root", ("password", "secret\n"));
+        await release.CreateSecret("team", ("password", "own"));
+        string[] tenant =
+        [
+            "--endpoints=https://granary.tenants.svc:12379", $"--cacert={authority.CertificateFile}",
+            $"--cert={client.CertificateFile}", $"--key={client.KeyFile}",
+        ];
+
+        await release.Apply(Declared);
+        Assert.Contains("permission denied", (await release.TryEtcdctl([.. tenant, "put", "k", "v"])).Error, StringComparison.Ordinal);
+        await release.Etcdctl([.. tenant, "--user=root:own", "put", "color", "blue"]);
+        foreach (var kind in (string[])["service", "networkpolicy"])
+        {
+            Assert.Contains("port: 12379", await release.Kubectl("get", kind, "granary", "--output=yaml"), StringComparison.Ordinal);
+        }
+
+        await release.Apply(Values);
+        await release.Apply(Declared, "stores.team-a.quotaBackendBytes=50M");
+        Assert.Equal("blue", await release.Etcdctl([.. tenant, "--user=root:own", "get", "color", "--print-value-only"]));
+        Assert.Contains("50 MB", release.Kubelet.Jobs[^1].Log, StringComparison.Ordinal);
+        Assert.Single(release.Kubelet.Pods);
+
+        await release.Apply(Values, "readReplicas.count=1", "readReplicas.hostStores=true");
+        Assert.Contains("run `granary store drain`", (await release.TryApply(Values)).Error, StringComparison.Ordinal);
+        await release.Apply(Values, "readReplicas.confirmStoreHosts=0");
+    }
+
+    [Fact]
     public async Task Read_replicas_join_an_installed_release_without_restarting_its_voters()
     {
         const string Values = "{listenOnPodIP: true, replicas: 1}";

@@ -14,6 +14,8 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("tls: {client: {existingSecret: a, clientCertAuth: true}, peer: {existingSecret: b}}\nauth: {enabled: true, existingSecret: c, clientCertSecret: d}")]
     [InlineData("backup: {url: 's3://bucket/prefix', s3: {region: eu-west-1, existingSecret: s3}}\nserviceMonitor: {enabled: true}")]
     [InlineData("oidc: null")]
+    [InlineData("stores: null")]
+    [InlineData("stores: {a: {port: 12379, replicas: 5}, '1': {port: 12380}}\nreadReplicas: {count: 2, hostStores: true}")]
     [InlineData("tls: {client: {existingSecret: a}}\nauth: {enabled: true, existingSecret: b}\n"
         + "oidc: {kubernetes: {enabled: true, url: rke}}")]
     public async Task Valid_values_pass_the_strict_lint_and_render(string values)
@@ -31,6 +33,8 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("tls: {client: {existingSecrets: a}}", "existingSecrets")]
     [InlineData("replicas: 0", "replicas")]
     [InlineData("readReplicas: {count: 17}", "count")]
+    [InlineData("stores: {Team_A: {port: 12379}}", "Team_A")]
+    [InlineData("stores: {a: {replicas: 3}}", "port")]
     [InlineData("engine: embedded", "engine")]
     [InlineData("backup: {url: 's3://key:secret@bucket'}", "url")]
     [InlineData("backup: {interval: 10}", "interval")]
@@ -49,6 +53,12 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("engine: postgres", "engine=postgres needs postgres.existingSecret")]
     [InlineData("postgres: {existingSecret: db}", "postgres.existingSecret needs engine=postgres")]
     [InlineData("engine: postgres\npostgres: {existingSecret: db}\nreadReplicas: {count: 1}", "raise replicas instead")]
+    [InlineData("engine: postgres\npostgres: {existingSecret: db}\nstores: {a: {port: 12379}}", "stores needs engine=raft")]
+    [InlineData("stores: {a: {port: 12379}, b: {port: 12379}}", "12379 is the port of a")]
+    [InlineData("stores: {a: {port: 12379, replicas: 5}}\nreadReplicas: {count: 2}", "exceeds the number of members")]
+    [InlineData("stores: {a: {port: 12379}}\nauth: {enabled: true, existingSecret: root}", "would be open to all clients")]
+    [InlineData("stores: {a: {port: 12379, allowClients: [a]}}", "allowClients needs tls.client.clientCertAuth")]
+    [InlineData("readReplicas: {count: 2, hostStores: true, confirmStoreHosts: 1}", "set it to -1")]
     [InlineData("persistence: {enabled: false}", "the Raft engine needs persistence.enabled")]
     [InlineData("networkPolicy: {enabled: false}", "needs tls.peer.existingSecret or networkPolicy.enabled")]
     [InlineData("replicas: 4\npodDisruptionBudget: {maxUnavailable: 2}", "would let evictions take the Raft majority")]
@@ -104,6 +114,18 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("a-release-name-that-leaves-no-space-for-a-suffix")]
     public async Task A_release_name_that_Kubernetes_would_reject_later_is_refused(string release) =>
         Assert.Contains("a name must start with a letter", await Refusal(release, Image), StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("false", "whenScaled: Delete", "GRANARY_MAX_STORES, value: \"0\"", "--max-stores")]
+    [InlineData("true", "whenScaled: Retain", "--max-stores=9", "GRANARY_MAX_STORES")]
+    public async Task Read_replicas_host_stores_only_on_volumes_that_are_kept(string hosts, string policy, string limit, string absent)
+    {
+        var values = $"{Image}extraArgs: [--max-stores=9]\nreadReplicas: {{count: 1, hostStores: {hosts}}}";
+        var run = await Chart.Run(["template", "store", "--show-only=templates/read-replicas.yaml"], values, Cancellation);
+        Assert.Contains(policy, run.All, StringComparison.Ordinal);
+        Assert.Contains(limit, run.All, StringComparison.Ordinal);
+        Assert.DoesNotContain(absent, run.All, StringComparison.Ordinal);
+    }
 
     private static async Task<string> Refusal(string release, string values)
     {

@@ -57,6 +57,7 @@
   {{- end -}}
 {{- end -}}
 {{- include "granary.checkOidc" . -}}
+{{- include "granary.checkStores" . -}}
 {{- include "granary.checkExtraFlags" . -}}
 {{- end -}}
 
@@ -105,7 +106,7 @@ The data of the ConfigMap that the last install or upgrade wrote, as JSON. It is
   {{- end -}}
   {{- if and (eq .Values.engine "raft") (ne (int $installed.replicas) $replicas) -}}
     {{- if ne (int .Values.raft.confirmReplicas) $replicas -}}
-      {{- fail (printf "changing replicas from %s to %d does not change the Raft membership: run `etcdctl member add` or `member remove` first, and then set raft.confirmReplicas=%d" $installed.replicas $replicas $replicas) -}}
+      {{- fail (printf "changing replicas from %s to %d does not change the Raft membership: run `etcdctl member add` or `member remove` first, and then set raft.confirmReplicas=%d. A member with named stores needs `granary store drain` before its removal" $installed.replicas $replicas $replicas) -}}
     {{- end -}}
     {{- if eq .Values.raft.initialClusterState "new" -}}
       {{- fail "replicas cannot change with raft.initialClusterState=new: the new pods could found a second cluster" -}}

@@ -8,6 +8,10 @@
 {{- include "granary.name" . }}-peers.{{ .Release.Namespace }}.svc
 {{- end -}}
 
+{{- define "granary.image" -}}
+{{- printf "%s:%s" .Values.image.repository (.Values.image.tag | default (replace "+" "_" .Chart.AppVersion)) | quote -}}
+{{- end -}}
+
 {{- define "granary.clientScheme" -}}
 {{- empty .Values.tls.client.existingSecret | ternary "http" "https" -}}
 {{- end -}}

@@ -3,6 +3,7 @@
 {{- $name := include "granary.name" . -}}
 {{- $peerSecret := include "granary.peerSecret" . -}}
 {{- $oidcVolumes := include "granary.oidcVolumes" . | fromYamlArray -}}
+{{- $hostsNoStores := and .IsReadReplica (not .Values.readReplicas.hostStores) -}}
 metadata:
   labels: {{ merge (include "granary.memberLabels" . | fromYaml) .Values.podLabels | toJson }}
   {{- with .Values.podAnnotations }}
@@ -22,12 +23,14 @@ spec:
   {{- end }}
   containers:
     - name: granary
-      image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default (replace "+" "_" .Chart.AppVersion)) | quote }}
+      image: {{ include "granary.image" . }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args:
         {{- include "granary.args" . | nindent 8 }}
         {{- range .Values.extraArgs }}
+        {{- if not (and $hostsNoStores (hasPrefix "--max-stores=" .)) }}
         - {{ include "granary.literal" . }}
+        {{- end }}
         {{- end }}
       {{- if eq .Values.engine "raft" }}
       # ETCD_INITIAL_CLUSTER_STATE comes from here, unless fixedClusterState exists. With neither, the member may found a cluster.
@@ -59,12 +62,18 @@ spec:
           valueFrom: { secretKeyRef: { name: {{ quote . }}, key: AWS_SECRET_ACCESS_KEY } }
         {{- end }}
         {{- range .Values.extraEnv }}
+        {{- if not (and $hostsNoStores (eq .name "GRANARY_MAX_STORES")) }}
         - name: {{ quote .name }}
           {{- if .valueFrom }}
           valueFrom: {{ toJson .valueFrom }}
           {{- else }}
           value: {{ include "granary.literal" .value }}
           {{- end }}
+        {{- end }}
+        {{- end }}
+        {{- if $hostsNoStores }}
+        # This pod's volume is deleted with it. An image without named stores would refuse the flag, but ignores the variable.
+        - { name: GRANARY_MAX_STORES, value: "0" }
         {{- end }}
       ports:
         - { name: client, containerPort: 2379 }

@@ -22,6 +22,7 @@ data:
   {{- range until (int .Values.replicas) }}
     {{- $members = append $members (printf "%s-%d=https://%s-%d.%s:2380" $name . $name . (include "granary.peerDomain" $)) }}
   {{- end }}
+  readHosts: {{ include "granary.readHosts" . | quote }}
   initialCluster: {{ join "," $members | quote }}
   {{- $state := include "granary.clusterState" . }}
   # For the next upgrade, and for the pods of earlier charts.

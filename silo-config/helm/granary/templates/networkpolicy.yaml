@@ -15,13 +15,19 @@ spec:
     - ports: [{ port: 2379, protocol: TCP }]
       {{- with .Values.networkPolicy.clientsFrom }}
       from:
-        # The members, and the Job that enables authentication.
+        # The members, and the Jobs.
         - podSelector:
             matchLabels: {{- include "granary.releaseLabels" $ | nindent 14 }}
         {{- range . }}
         - {{ toJson . }}
         {{- end }}
       {{- end }}
+    {{- range .Values.stores }}
+    - ports: [{ port: {{ int .port }}, protocol: TCP }]
+      {{- with .clientsFrom | default $.Values.networkPolicy.clientsFrom }}
+      from: {{ toJson . }}
+      {{- end }}
+    {{- end }}
     - ports: [{ port: 2381, protocol: TCP }]
       {{- with .Values.networkPolicy.metricsFrom }}
       from: {{ toJson . }}

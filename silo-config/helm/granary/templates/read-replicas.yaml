@@ -11,8 +11,12 @@ spec:
   serviceName: {{ $name }}-peers
   replicas: {{ int .Values.readReplicas.count }}
   podManagementPolicy: Parallel
+  {{- if .Values.readReplicas.hostStores }}
+  persistentVolumeClaimRetentionPolicy: { whenScaled: Retain, whenDeleted: Retain }
+  {{- else }}
   # A replica's volume is only a copy, and that of a removed member would keep its successor from starting.
   persistentVolumeClaimRetentionPolicy: { whenScaled: Delete, whenDeleted: Delete }
+  {{- end }}
   selector:
     matchLabels: {{- include "granary.memberLabels" $replica | nindent 6 }}
   template:
@@ -30,4 +34,5 @@ spec:
   selector: {{- include "granary.memberLabels" $replica | nindent 4 }}
   ports:
     - { name: client, port: 2379, targetPort: client }
+    {{- include "granary.storePorts" . }}
 {{- end }}

@@ -12,6 +12,7 @@ spec:
   selector: {{- include "granary.memberLabels" . | nindent 4 }}
   ports:
     - { name: client, port: 2379, targetPort: client }
+    {{- include "granary.storePorts" . }}
 ---
 # A DNS name for each member. Members must find each other before they are ready.
 apiVersion: v1
@@ -28,5 +29,6 @@ spec:
   selector: {{- include (empty (.Values.readReplicas).count | ternary "granary.memberLabels" "granary.releaseLabels") . | nindent 4 }}
   ports:
     - { name: client, port: 2379, targetPort: client }
+    {{- include "granary.storePorts" . }}
     - { name: peer, port: 2380, targetPort: peer }
     - { name: metrics, port: 2381, targetPort: metrics }
