@@ -14,7 +14,7 @@ internal static class CheckCommand
 {
     private const int Damaged = 1;
     private const string Restoring = "restore a snapshot into a new directory";
-    private const string Rebuilding = "start the member and run `granary store move` with it as both --from and --to";
+    private const string Rebuilding = "rebuild it";
 
     // A rough size of an entry, so that the bar for the store's entries has a total.
     private const int TypicalEntryBytes = 128;
@@ -24,7 +24,9 @@ internal static class CheckCommand
         var directory = new Argument<string>("DIR") { Description = "The data directory.", Arity = ArgumentArity.ZeroOrOne };
         var flag = new Option<string>("--data-dir") { Description = "The data directory, as an alternative to DIR.", HelpName = "DIR" };
         var command = new Command(
-            "check", "Verify a data directory and its named stores offline: the checksums of the log and the store, and the consistency of keys, history, events and leases. Changes nothing. The exit code is 1 if it is damaged.")
+            "check",
+            "Verify a data directory and its named stores offline: the checksums of the log and the store, and the consistency "
+                + "of keys, history, events and leases. Changes nothing. The exit code is 1 if it is damaged.")
         {
             directory, flag,
         };
@@ -50,6 +52,12 @@ internal static class CheckCommand
             Console.WriteLine($"named store with the ID {Path.GetFileName(replica)}:");
             var result = await CommandErrors.Run(
                 () => Check(DataDirectory.Existing(replica), replica, Rebuilding, cancellationToken), cancellationToken);
+            if (result == Damaged)
+            {
+                await Console.Error.WriteLineAsync(
+                    "granary: to rebuild that replica, start the member, and run `granary store move` with it as both --from and --to");
+            }
+
             exitCode = Math.Max(exitCode, result);
         }
 

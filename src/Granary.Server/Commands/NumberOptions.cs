@@ -14,21 +14,22 @@ internal static class NumberOptions
 
     public static Option<TimeSpan?> Duration(string name, string description) => Create(name, "DURATION", description, FlagValues.Duration);
 
-    private static Option<T?> Create<T>(string name, string helpName, string description, Func<string, T> parse) where T : struct => new(name)
-    {
-        Description = description,
-        HelpName = helpName,
-        CustomParser = result =>
+    private static Option<T?> Create<T>(string name, string helpName, string description, Func<string, T> parse)
+        where T : struct => new(name)
         {
-            try
+            Description = description,
+            HelpName = helpName,
+            CustomParser = result =>
             {
-                return parse(result.Tokens[0].Value);
-            }
-            catch (FormatException exception)
-            {
-                result.AddError($"{name}: {exception.Message}");
-                return null;
-            }
-        },
-    };
+                try
+                {
+                    return parse(result.Tokens[0].Value);
+                }
+                catch (FormatException exception)
+                {
+                    result.AddError($"{name}: {exception.Message}");
+                    return null;
+                }
+            },
+        };
 }

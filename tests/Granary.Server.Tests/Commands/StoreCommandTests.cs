@@ -94,7 +94,7 @@ public sealed class StoreCommandTests : StoreCommandTest
         await File.WriteAllBytesAsync(snapshot + ".damaged", bytes, Cancellation);
         await Cluster.Found(1, Cancellation);
 
-        Expect(1, "the snapshot", await Create("a", "--from", snapshot + ".damaged"));
+        Expect(1, "the snapshot is damaged", await Create("a", "--from", snapshot + ".damaged"));
         Expect(0, "at revision 1002", await Create("a", "--from", snapshot, "--bump-revision=1000", "--mark-compacted"));
         Assert.Equal(value, (await Etcdctl("a", "get large --print-value-only")).Output.Trim());
     }
@@ -144,7 +144,8 @@ public sealed class StoreCommandTests : StoreCommandTest
         await First.Stop(Cancellation);
         Expect(0, $"{ids.Min():x16} is consistent", await Tool.Granary(Cancellation, "check", First.DataDirectory));
 
-        await File.WriteAllTextAsync(Path.Combine(First.DataDirectory, "stores", $"{ids.Min():x16}", "store", "CURRENT"), "x", Cancellation);
+        var file = Path.Combine(First.DataDirectory, "stores", $"{ids.Min():x16}", "store", "CURRENT");
+        await File.WriteAllTextAsync(file, "x", Cancellation);
         Expect(1, $"{ids.Max():x16} is consistent", await Tool.Granary(Cancellation, "check", First.DataDirectory));
     }
 
