@@ -148,6 +148,7 @@ public sealed class MaintenanceTests(DefaultPair pair) : ConformanceTest(pair), 
     }
 
     [Fact]
+    [Trait(StoreTrait.Name, StoreTrait.Default)]
     public async Task A_member_is_found_where_it_says()
     {
         foreach (var server in (Server[])[Pair.Etcd, Pair.Subject])
@@ -166,18 +167,25 @@ public sealed class MaintenanceTests(DefaultPair pair) : ConformanceTest(pair), 
     [Fact]
     public async Task The_only_member_cannot_be_removed_is_no_learner_and_has_no_peers()
     {
-        await SameAnswer(new MemberRemoveRequest { ID = 77 });
-        await SameAnswer(new MemberUpdateRequest { ID = 77, PeerURLs = { "http://localhost:1" } });
-        await SameAnswer(new MemberPromoteRequest { ID = 77 });
-        foreach (var (request, of) in ((Func<ulong, string, Google.Protobuf.IMessage> Request, string Of)[])
-        [
-            ((id, _) => new MemberRemoveRequest { ID = id }, "remove"),
-            ((id, _) => new MemberPromoteRequest { ID = id }, "promote"),
-            ((_, url) => new MemberAddRequest { PeerURLs = { url } }, "add what is there"),
-        ])
+        await Compare("remove another", (_, _) => new MemberRemoveRequest { ID = 77 });
+        await Compare("update another", (_, _) => new MemberUpdateRequest { ID = 77, PeerURLs = { "http://localhost:1" } });
+        await Compare("promote another", (_, _) => new MemberPromoteRequest { ID = 77 });
+        await Compare("remove", (id, _) => new MemberRemoveRequest { ID = id });
+        await Compare("promote", (id, _) => new MemberPromoteRequest { ID = id });
+        await Compare("add what is there", (_, url) => new MemberAddRequest { PeerURLs = { url } });
+
+        async Task Compare(string of, Func<ulong, string, Google.Protobuf.IMessage> request)
         {
             var (etcd, subject) = (await AskOwn(Pair.Etcd, request), await AskOwn(Pair.Subject, request));
-            Assert.Equal($"{of}: {etcd}", $"{of}: {subject}");
+            if (Subject.IsNamedStore)
+            {
+                Assert.Equal(Grpc.Core.StatusCode.FailedPrecondition, subject.Code);
+                Assert.Contains("granary store move", subject.Text, StringComparison.Ordinal);
+            }
+            else
+            {
+                Assert.Equal($"{of}: {etcd}", $"{of}: {subject}");
+            }
         }
 
         async Task<Answer> AskOwn(Server server, Func<ulong, string, Google.Protobuf.IMessage> request)

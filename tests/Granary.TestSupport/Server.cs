@@ -49,6 +49,7 @@ public sealed class Server : IAsyncDisposable
     private readonly Server? _first;
     private Process? _process;
     private string? _lack;
+    private NamedStoreEndpoint? _namedStore;
 
     static Server() => AppDomain.CurrentDomain.ProcessExit += (_, _) =>
     {
@@ -162,6 +163,7 @@ public sealed class Server : IAsyncDisposable
         }
 
         await founders;
+        await (_namedStore?.Open(cancellationToken) ?? Task.CompletedTask);
         Channel.Dispose();
         Channel = Channels.ToAny([Address, .. await StartCompanions(cancellationToken)]);
     }
@@ -299,6 +301,12 @@ public sealed class Server : IAsyncDisposable
             throw new InvalidOperationException("The server runs already.");
         }
 
+        if (Subject.IsNamedStore && (Silos > 1 || UsesRaft || await Database is not null))
+        {
+            throw new InvalidOperationException("GRANARY_TEST_STORE=named excludes GRANARY_TEST_SILOS, _ENGINE and _POSTGRES: unset them.");
+        }
+
+        _namedStore ??= NamedStoreEndpoint.Of(this);
         var process = new Process { StartInfo = StartInfo(await Database) };
         void Keep(object sender, DataReceivedEventArgs line)
         {
@@ -386,6 +394,7 @@ public sealed class Server : IAsyncDisposable
             arguments.Add(argument);
         }
 
+        Array.ForEach(_namedStore?.Flags ?? [], arguments.Add);
         return start;
     }
 

@@ -15,6 +15,14 @@ public static class Subject
 
     public static bool IsGranary => Product == Product.Granary;
 
+    /// <summary>Whether each Granary is a Raft server of one member, whose endpoint is the port of a named store.</summary>
+    public static bool IsNamedStore { get; } = Environment.GetEnvironmentVariable("GRANARY_TEST_STORE") switch
+    {
+        null or "" or "default" => false,
+        "named" => IsGranary,
+        var other => throw new InvalidOperationException($"GRANARY_TEST_STORE is '{other}': it can be 'default' or 'named'."),
+    };
+
     public static Task<Server> Start(CancellationToken cancellationToken, params string[] flags) =>
         Server.Start(Product, cancellationToken, flags);
 }

@@ -214,7 +214,10 @@ public sealed class TlsTests : IDisposable
         Assert.Contains("true", await other.GetStringAsync($"{plain}/health", Cancellation), StringComparison.Ordinal);
         Assert.Contains("granary", await other.GetStringAsync($"{metrics}/metrics", Cancellation), StringComparison.Ordinal);
         using var unsecured = Channels.To(plain);
-        Assert.Equal(1, (await new KV.KVClient(unsecured).RangeAsync(Requests.Range("a"), cancellationToken: Cancellation)).Count);
+        var found = await new KV.KVClient(unsecured).RangeAsync(Requests.Range("a"), cancellationToken: Cancellation);
+
+        // A named store has one port, so the plain one is the default store's.
+        Assert.Equal(Subject.IsNamedStore ? 0 : 1, found.Count);
     }
 
     [Theory]

@@ -219,6 +219,7 @@ public sealed class AuthMatrixTests(AuthPair pair) : AuthMatrix(pair), IClassFix
 public sealed class SplitAuthMatrixTests(SplitAuthPair pair) : AuthMatrix(pair), IClassFixture<SplitAuthPair>;
 
 /// <summary>The users are external identities on Granary. Half have their roles through a group, the second root among them.</summary>
+[Trait(StoreTrait.Name, StoreTrait.Default)]
 public sealed class ExternalAuthMatrixTests(ExternalAuthPair pair) : AuthMatrix(pair), IClassFixture<ExternalAuthPair>
 {
     private protected override string UserName(int number) => $"{(number % 2 == 0 ? "oidc-group" : "oidc")}:test:u{number}";

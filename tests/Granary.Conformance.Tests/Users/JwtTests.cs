@@ -33,6 +33,7 @@ public sealed class JwtTests : IDisposable
     [InlineData("ES512")]
     [InlineData("HS256")]
     [InlineData("HS512")]
+    [Trait(StoreTrait.Name, StoreTrait.Default)]
     public async Task Tokens_of_each_are_taken_by_the_other_until_a_right_changes(string method)
     {
         var (publicKey, privateKey) = Keys(method, "keys");
@@ -83,7 +84,13 @@ public sealed class JwtTests : IDisposable
         var parts = token.Split('.');
         var payload = Decoded(parts[1]);
         var (now, revision) = (DateTimeOffset.UtcNow.ToUnixTimeSeconds(), JsonDocument.Parse(payload).RootElement.GetProperty("revision").GetInt64());
-        string Claims(string user, long expires) => $$"""{"username":"{{user}}","revision":{{revision}},"exp":{{expires}}}""";
+        string Claims(string user, long expires) => ForStore($$"""{"username":"{{user}}","revision":{{revision}},"exp":{{expires}}}""");
+        string Genuine(string claims) => Signed(method, privateKey, ForStore(claims));
+
+        // A named store would reject a token without its ID for that reason alone.
+        string ForStore(string claims) => JsonDocument.Parse(payload).RootElement.TryGetProperty("granary_store", out var store)
+            ? claims.Insert(1, $"\"granary_store\":{store.GetRawText()},")
+            : claims;
 
         Assert.Null(await Error(Signed(method, privateKey, Claims("ann", now + 100))));
         foreach (var (what, forged) in ((string, string)[])
@@ -95,10 +102,10 @@ public sealed class JwtTests : IDisposable
                 ("the public key as a secret", Signed("HS256", publicKey, Claims("root", now + 100), alg: "HS256", refuseOwn: method == "HS256")),
                 ("another method", Signed(method, privateKey, Claims("root", now + 100), alg: method[..2] + "384")),
                 ("expired", Signed(method, privateKey, Claims("root", now - 1))), ("long ago", Signed(method, privateKey, Claims("root", 0))),
-                ("no user", Signed(method, privateKey, $$"""{"revision":{{revision}},"exp":{{now + 100}}}""")),
-                ("no revision", Signed(method, privateKey, $$"""{"username":"root","exp":{{now + 100}}}""")),
-                ("user is a number", Signed(method, privateKey, $$"""{"username":1,"revision":{{revision}},"exp":{{now + 100}}}""")),
-                ("not yet", Signed(method, privateKey, $$"""{"username":"root","revision":{{revision}},"exp":{{now + 200}},"nbf":{{now + 100}}}""")),
+                ("no user", Genuine($$"""{"revision":{{revision}},"exp":{{now + 100}}}""")),
+                ("no revision", Genuine($$"""{"username":"root","exp":{{now + 100}}}""")),
+                ("user is a number", Genuine($$"""{"username":1,"revision":{{revision}},"exp":{{now + 100}}}""")),
+                ("not yet", Genuine($$"""{"username":"root","revision":{{revision}},"exp":{{now + 200}},"nbf":{{now + 100}}}""")),
                 ("no JSON", Signed(method, privateKey, "root")),
             ])
         {
@@ -137,7 +144,10 @@ public sealed class JwtTests : IDisposable
         await using var verifying = await Started(Product.Granary, $"--auth-token=jwt,pub-key={publicKey},sign-method=RS256");
         var refused = await Calls.Invoke(verifying, new AuthenticateRequest { Name = "ann", Password = "a" }, Cancellation);
         Assert.Equal((StatusCode.Unknown, "auth: token signing attempted with verify-only key"), (refused.Code, refused.Text));
-        Assert.NotNull((await Calls.Invoke(verifying, Range("a"), Cancellation, Headers(await Token(signing, "ann")))).Message);
+
+        // A named store accepts no token of another store.
+        var read = await Calls.Invoke(verifying, Range("a"), Cancellation, Headers(await Token(signing, "ann")));
+        Assert.Equal(Subject.IsNamedStore ? StatusCode.Unauthenticated : StatusCode.OK, read.Code);
     }
 
     [Theory]
