@@ -1,4 +1,3 @@
-using Granary.Nemesis.Tests.Faults;
 using Granary.Nemesis.Tests.Histories;
 using Granary.Nemesis.Tests.Load;
 using Granary.Nemesis.Tests.Scenarios;
@@ -6,8 +5,8 @@ using Grpc.Core;
 
 namespace Granary.Nemesis.Tests;
 
-/// <summary>Checks the state in which a cluster comes to rest after the last fault and the last call.</summary>
-internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload workload, Journal journal, CancellationToken stop)
+/// <summary>Checks the state in which a store comes to rest after the last fault and the last call.</summary>
+internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload workload, CancellationToken stop)
 {
     private IReadOnlyList<Server> Members => testbed.FullMembers;
 
@@ -27,7 +26,7 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
             new Lease.LeaseClient(channel).LeaseLeasesAsync(new LeaseLeasesRequest(), options);
     }
 
-    /// <summary>Checks the alarms, the hashes, the size after a compaction and the backup, and then stops the members.</summary>
+    /// <summary>Checks the alarms, the hashes, the size after a compaction and the backup.</summary>
     /// <exception cref="TimeoutException">The members do not converge.</exception>
     public async Task CheckRest(long revision)
     {
@@ -43,12 +42,6 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
         if (scenario.Has(Feature.Backup))
         {
             await CheckBackup(revision, hash);
-        }
-
-        // One at a time, so that the last ones stop without a quorum.
-        foreach (var server in testbed.Group.Servers.Where(static server => server.IsRunning))
-        {
-            journal.Report(await ProcessFaults.CheckShutdown(server, stop));
         }
     }
 
@@ -99,17 +92,18 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
     {
         await using var restored = Server.NotStarted(Product.Granary, "--engine=embedded");
         string[] options = [$"--data-dir={restored.DataDirectory}", $"--to-revision={revision}", "--auth-disabled"];
+        var url = testbed.Settings.BackupUrl + (workload.Store is null ? "" : $"/stores/{workload.Store}");
         Tool? run = null;
         await Await(
             "the backup has the last revision",
-            async () => (run = await Tool.Granary(stop, ["backup", "restore", testbed.Settings.BackupUrl, .. options])).ExitCode == 0,
+            async () => (run = await Tool.Granary(stop, ["backup", "restore", url, .. options])).ExitCode == 0,
             () => run!.All);
         await restored.StartAgain(stop);
 
         using var anonymous = new Logins();
         await CompactAll(restored, revision, anonymous);
         var actual = await HashOf(restored, anonymous);
-        journal.Report(actual == expected ? [] : [$"the backup restores to {actual}, but the cluster has {expected}"]);
+        workload.Journal.Report(actual == expected ? [] : [$"the backup restores to {actual}, but the cluster has {expected}"]);
     }
 
     private async Task CompactAll(Server server, long revision, Logins logins)
@@ -133,8 +127,9 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
 
     private async Task<T> Call<T>(Server server, Func<ChannelBase, CallOptions, AsyncUnaryCall<T>> call, Logins? logins = null)
     {
-        var token = await (logins ?? workload.Logins).LogInAsRoot(server);
-        return await call(server.Channel, new CallOptions(token, DateTime.UtcNow + Bounds.Convergence, stop));
+        var channel = Members.Contains(server) ? workload.ChannelOf(server) : server.Channel;
+        var token = await (logins ?? workload.Logins).LogInAsRoot(channel);
+        return await call(channel, new CallOptions(token, DateTime.UtcNow + Bounds.Convergence, stop));
     }
 
     // A failed call counts as a condition that does not hold yet, because a member may still be recovering from the last fault.

@@ -9,6 +9,7 @@ internal sealed class Journal
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly ConcurrentQueue<string> _entries = new([$"times count from {DateTime.UtcNow:O}"]);
     private readonly ConcurrentQueue<string> _violations = new();
+    private string _prefix = "";
 
     public TimeSpan Now => _clock.Elapsed;
 
@@ -16,13 +17,21 @@ internal sealed class Journal
 
     public IReadOnlyCollection<string> Violations => _violations;
 
-    public void Record(string entry) => _entries.Enqueue($"{Now} {entry}");
+    /// <summary>Returns a view of this journal whose lines name a store, unless it is the default store.</summary>
+    public Journal About(string? store)
+    {
+        var view = (Journal)MemberwiseClone();
+        view._prefix = store is null ? "" : $"store {store}: ";
+        return view;
+    }
+
+    public void Record(string entry) => _entries.Enqueue($"{Now} {_prefix}{entry}");
 
     public void Report(params IEnumerable<string> violations)
     {
         foreach (var violation in violations)
         {
-            _violations.Enqueue(violation);
+            _violations.Enqueue(_prefix + violation);
         }
     }
 }

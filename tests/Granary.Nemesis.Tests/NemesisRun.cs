@@ -28,61 +28,98 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
     public Task Run() => Report(async () =>
     {
         await using var testbed = new Testbed(scenario);
+        Workload[] workloads = [];
         try
         {
             await testbed.Start(stop);
-            await Check(testbed);
+            workloads = [.. scenario.Stores.DefaultIfEmpty().Select(store => new Workload(scenario, testbed, Journal, store))];
+            await Check(testbed, workloads);
         }
         finally
         {
             Logs = testbed.Logs;
+            await Task.WhenAll(workloads.Select(static workload => workload.DisposeAsync().AsTask()));
         }
     });
 
-    private async Task Check(Testbed testbed)
+    private async Task Check(Testbed testbed, Workload[] workloads)
     {
-        await using var workload = new Workload(scenario, testbed, Journal);
-        (testbed.Group as RaftGroup)?.LogIn = workload.Logins.LogInAsRoot;
+        if (!scenario.HasStores && testbed.Group is RaftGroup raft)
+        {
+            raft.LogIn = server => workloads[0].Logins.LogInAsRoot(server.Channel);
+        }
+
         var outages = new OutageRecorder(testbed.Group, Journal);
-        var injector = new FaultInjector(testbed, outages, workload, Journal, scenario.RandomOf(part: 4));
-        var final = new FinalChecks(scenario, testbed, workload, Journal, stop);
+        var injector = new FaultInjector(testbed, outages, workloads, Journal, scenario.RandomOf(part: 4));
         using var sampling = new CancellationTokenSource();
         var memory = CheckMemory(testbed.Group, sampling.Token);
 
         // Each stage needs the one before it, but the calls and streams so far are checked in any case.
-        var hasRecovered = await Report(() => InjectFaults(testbed, workload, injector));
-        await Report(workload.StopCalls);
-        Answer? last = null;
-        var isAtRest = hasRecovered && await Report(async () => last = await final.AwaitRest());
-        await Report(workload.Watchers.Stop);
+        var hasRecovered = await Report(() => InjectFaults(testbed, workloads, injector));
+        var lastStates = await Task.WhenAll(workloads.Select(workload => Finish(testbed, workload, hasRecovered)));
         await sampling.CancelAsync();
         await memory;
 
-        var history = workload.HistoryWith(last?.Pairs ?? []);
-        if (isAtRest)
+        List<History> histories = [];
+        var hasConverged = true;
+        foreach (var (workload, last) in workloads.Zip(lastStates))
         {
-            Journal.Report(HistoryChecker.Violations(history));
-            await Report(() => final.CheckRest(last!.Revision));
-        }
-
-        if (!scenario.Has(Feature.LastRelease))
-        {
-            var health = new Health(outages.Outages, scenario.SpareVoters, [.. testbed.ReadReplicas.Select(static one => one.Endpoint)]);
-            var small = testbed.FullVoters.Where((_, index) => testbed.Settings.HasTooSmallQuota(index)).FirstOrDefault();
-            var availability = new AvailabilityChecker(history, health, hasExceededQuota: workload.Size.PeakBytes > scenario.QuotaBytes)
+            var history = workload.HistoryWith(last?.Pairs ?? []);
+            histories.Add(history);
+            workload.Journal.Report(last is null ? [] : HistoryChecker.Violations(history));
+            var final = new FinalChecks(scenario, testbed, workload, stop);
+            hasConverged &= last is not null && await Report(() => final.CheckRest(last.Revision), workload.Store);
+            if (!scenario.Has(Feature.LastRelease))
             {
-                SmallQuotaVoter = small?.Endpoint,
-            };
-            Journal.Report(availability.Violations());
-            Journal.Report(ExpiryChecker.Violations(history, health, restartsLeases: scenario.Engine == Engine.Embedded));
+                CheckLiveness(testbed, workload, history, HealthOf(workload.Store));
+            }
         }
 
-        Summarize(history, injector, outages);
+        // One at a time, so that the last ones stop without a quorum.
+        foreach (var server in testbed.Group.Servers.Where(server => hasConverged && server.IsRunning))
+        {
+            await Report(async () => Journal.Report(await ProcessFaults.CheckShutdown(server, stop)));
+        }
+
+        Summarize(histories, injector, outages);
+
+        Health HealthOf(string? store) => store is null
+            ? new Health(outages.Outages, scenario.SpareVoters, Endpoints(testbed.ReadReplicas))
+            : new StoreHealth(store, Endpoints(testbed.FullMembers), outages.Outages, injector.Moves!.PlacementsOf(store)).Derive();
+
+        static string[] Endpoints(IEnumerable<Server> servers) => [.. servers.Select(static server => server.Endpoint)];
     }
 
-    private async Task InjectFaults(Testbed testbed, Workload workload, FaultInjector injector)
+    // Stops a store's clients, and returns its last state; null if it does not come to rest.
+    private async Task<Answer?> Finish(Testbed testbed, Workload workload, bool hasRecovered)
     {
-        await workload.Start(stop);
+        Answer? last = null;
+        await Report(workload.StopCalls, workload.Store);
+        if (hasRecovered)
+        {
+            await Report(async () => last = await new FinalChecks(scenario, testbed, workload, stop).AwaitRest(), workload.Store);
+        }
+
+        await Report(workload.Watchers.Stop, workload.Store);
+        return last;
+    }
+
+    private void CheckLiveness(Testbed testbed, Workload workload, History history, Health health)
+    {
+        // A named store has one quota at all members.
+        var small = testbed.FullVoters.Where((_, index) => testbed.Settings.HasTooSmallQuota(index)).FirstOrDefault();
+        var availability = new AvailabilityChecker(history, health, hasExceededQuota: workload.Size.PeakBytes > scenario.QuotaBytes)
+        {
+            SmallQuotaVoter = scenario.HasStores ? null : small?.Endpoint,
+        };
+        workload.Journal.Report(availability.Violations());
+        workload.Journal.Report(ExpiryChecker.Violations(history, health, restartsLeases: scenario.Engine == Engine.Embedded));
+    }
+
+    private async Task InjectFaults(Testbed testbed, Workload[] workloads, FaultInjector injector)
+    {
+        await (injector.Moves?.Settle(stop) ?? Task.CompletedTask);
+        await Task.WhenAll(workloads.Select(workload => workload.Start(stop)));
         await AwaitWrites();
         foreach (var step in scenario.Plan)
         {
@@ -98,11 +135,14 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         // A member may have exited for a full disk since the last step.
         await injector.Repair(stop);
         Journal.Report(injector.Count == 0 ? ["every fault has missed"] : []);
+        Journal.Report(injector.Moves is { Interruptions: 0 } ? ["no kill has interrupted a move"] : []);
 
-        Task AwaitWrites()
+        Task AwaitWrites() => Task.WhenAll(workloads.Select(AwaitWritesOf));
+
+        Task AwaitWritesOf(Workload workload)
         {
             var target = workload.Recorder.AcknowledgedWrites + WritesBetween;
-            return Eventually.Holds("the cluster accepts writes", IsReached, Bounds.Convergence, stop);
+            return Eventually.Holds($"the {workload.Store ?? "default"} store accepts writes", IsReached, Bounds.Convergence, stop);
 
             Task<bool> IsReached() => Task.FromResult(workload.Recorder.AcknowledgedWrites >= target);
         }
@@ -134,19 +174,22 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         }
     }
 
-    private void Summarize(History history, FaultInjector injector, OutageRecorder outages)
+    private void Summarize(List<History> histories, FaultInjector injector, OutageRecorder outages)
     {
         Reached.UnionWith(outages.SnapshotLoads > 0 ? [RarePath.SnapshotLoad] : []);
         Reached.UnionWith(injector.Overlaps > 0 ? [RarePath.OverlappingFaults] : []);
         outages.Outages.OrderBy(static outage => outage.Start).ToList().ForEach(outage => Journal.Record($"{outage}"));
-        var errors = history.Calls.Select(static call => call.Failure).OfType<Failure>().CountBy(static failure => failure.Kind);
-        Statistics = $"{Journal.Now.TotalSeconds:F0} s, {injector.Count} faults, {history.Calls.Count} calls, " +
-            $"{history.Log.Count} events; errors: {string.Join(", ", errors.Select(static kind => $"{kind.Value} {kind.Key}"))}; " +
+        var calls = histories.SelectMany(static history => history.Calls).ToList();
+        var errors = calls.Select(static call => call.Failure).OfType<Failure>().CountBy(static failure => failure.Kind);
+        Statistics = $"{Journal.Now.TotalSeconds:F0} s, {injector.Count} faults, {calls.Count} calls, " +
+            (injector.Moves is { } moves ? $"{moves.Interruptions} kills during moves, " : "") +
+            $"{histories.Sum(static history => history.Log.Count)} events; " +
+            $"errors: {string.Join(", ", errors.Select(static kind => $"{kind.Value} {kind.Key}"))}; " +
             $"reached: {string.Join(", ", Reached.Order())}";
     }
 
     // Returns whether the stage has completed.
-    private async Task<bool> Report(Func<Task> stage)
+    private async Task<bool> Report(Func<Task> stage, string? store = null)
     {
         try
         {
@@ -155,7 +198,7 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         }
         catch (Exception exception) when (!stop.IsCancellationRequested)
         {
-            Journal.Report($"at {Journal.Now}: {(exception is TimeoutException ? exception.Message : exception)}");
+            Journal.About(store).Report($"at {Journal.Now}: {(exception is TimeoutException ? exception.Message : exception)}");
             return false;
         }
     }

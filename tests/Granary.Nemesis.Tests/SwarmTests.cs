@@ -22,14 +22,13 @@ public sealed class SwarmTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
+    private static string Pattern => Environment.GetEnvironmentVariable("GRANARY_NEMESIS_MATCH") ?? "";
+
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
     public async Task The_guarantees_hold_in_fixed_scenarios()
     {
-        var seeds = Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } given
-            ? given.Split(',').Select(static seed => int.Parse(seed, CultureInfo.InvariantCulture))
-            : FixedSeeds;
-        await RunAll(seeds.Select(Swarm.Draw));
+        await RunAll((GivenSeeds() ?? FixedSeeds).Select(Swarm.Draw));
         Assert.True(_failures.IsEmpty, string.Join('\n', _failures));
     }
 
@@ -37,14 +36,13 @@ public sealed class SwarmTests
     [Trait(Tier.Name, Tier.Full)]
     public async Task The_guarantees_hold_in_new_scenarios_that_reach_the_rare_paths()
     {
-        var pattern = Environment.GetEnvironmentVariable("GRANARY_NEMESIS_MATCH") ?? "";
         var count = Tier.Count(quick: 16, full: 16, "GRANARY_NEMESIS_SCENARIOS");
-        var scenarios = Enumerable.Range(Seeds.Next(), 1_000_000).Select(Swarm.Draw).Where(one => Regex.IsMatch($"{one}", pattern));
+        var scenarios = Enumerable.Range(Seeds.Next(), 1_000_000).Select(Swarm.Draw).Where(IsSelected);
         await RunAll(scenarios.Take(count));
         Assert.True(_failures.IsEmpty, string.Join('\n', _failures));
 
         // A selection may rule a path out. Otherwise the run continues with the scenarios that are likely to reach the missing ones.
-        if (pattern.Length == 0)
+        if (Pattern.Length == 0)
         {
             var further = scenarios.Skip(count).TakeWhile(_ => Missing().Any());
             await RunAll(further.Where(one => Missing().Any(path => RarePaths.IsLikely(path, one))).Take(MaxFurtherScenarios));
@@ -56,9 +54,25 @@ public sealed class SwarmTests
         IEnumerable<RarePath> Missing() => Enum.GetValues<RarePath>().Except(_reached.Keys);
     }
 
-    private Task RunAll(IEnumerable<Scenario> scenarios)
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task The_guarantees_hold_in_three_named_stores()
     {
-        var jobs = Tier.Count(quick: 2, full: 2, "GRANARY_NEMESIS_JOBS");
+        var count = Tier.Count(quick: 3, full: 3, "GRANARY_NEMESIS_STORE_SCENARIOS");
+        var drawn = Enumerable.Range(Seeds.Next(), 1_000_000).Select(Swarm.DrawWithStores).Where(IsSelected).Take(count);
+        await RunAll(GivenSeeds()?.Select(Swarm.DrawWithStores) ?? drawn, defaultJobs: 1);
+        Assert.True(_failures.IsEmpty, string.Join('\n', _failures));
+    }
+
+    private static bool IsSelected(Scenario scenario) => Regex.IsMatch($"{scenario}", Pattern);
+
+    private static IEnumerable<int>? GivenSeeds() => Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } given
+        ? given.Split(',').Select(static seed => int.Parse(seed, CultureInfo.InvariantCulture))
+        : null;
+
+    private Task RunAll(IEnumerable<Scenario> scenarios, int defaultJobs = 2)
+    {
+        var jobs = Tier.Count(quick: defaultJobs, full: defaultJobs, "GRANARY_NEMESIS_JOBS");
         return Parallel.ForEachAsync(
             scenarios, new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = Cancellation }, Run);
     }
@@ -72,7 +86,7 @@ public sealed class SwarmTests
         _output.WriteLine($"seed {scenario.Seed}: {violations.Count} violations; {run.Statistics}");
         run.Reached.ToList().ForEach(path => _reached.AddOrUpdate(path, 1, static (_, count) => count + 1));
         var reports = Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "nemesis"));
-        var report = Path.Combine(reports.FullName, $"{scenario.Seed}.log");
+        var report = Path.Combine(reports.FullName, $"{(scenario.HasStores ? "stores-" : "")}{scenario.Seed}.log");
         await File.WriteAllLinesAsync(report, [$"{scenario}", .. run.Journal.Entries, .. violations, run.Logs], cancellationToken);
         if (violations.Count == 0)
         {
@@ -84,7 +98,8 @@ public sealed class SwarmTests
             $"{scenario}",
             .. violations.Take(ShownViolations).Select(static one => one[..Math.Min(one.Length, ShownCharacters)]),
             $"{violations.Count} violations; {report} has all, and the members' logs.",
-            $"To repeat the scenario: {SeedVariable}={scenario.Seed} tests/run --native --only Nemesis",
+            $"To repeat the scenario: {SeedVariable}={scenario.Seed} tests/run --native --only Nemesis" +
+                (scenario.HasStores ? " --filter-method '*three_named_stores'" : ""),
         ];
         _failures.Enqueue(string.Join("\n  ", lines));
     }

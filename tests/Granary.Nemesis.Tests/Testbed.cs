@@ -25,6 +25,9 @@ internal sealed class Testbed : IAsyncDisposable
 
     public MemberGroup Group => _group ?? throw new InvalidOperationException("The testbed has not started.");
 
+    /// <summary>Null unless the scenario has named stores.</summary>
+    public StoreCluster? Stores { get; private set; }
+
     public string Logs => _group?.Logs ?? "";
 
     public Server? Witness => _scenario.Has(Feature.Witness) ? Group.Servers[_scenario.Voters - 1] : null;
@@ -41,7 +44,9 @@ internal sealed class Testbed : IAsyncDisposable
 
     public VolatileDisk DiskOf(Server server) => _disks[server];
 
-    public string ClientUrlOf(Server server) => _clientUrls[server];
+    /// <param name="store">Null for the default store.</param>
+    public string ClientUrlOf(Server server, string? store) =>
+        store is null ? _clientUrls[server] : $"{new Uri(_clientUrls[server]).Scheme}://{Stores!.EndpointOf(store, server)}";
 
     public async Task Start(CancellationToken cancellationToken)
     {
@@ -50,6 +55,7 @@ internal sealed class Testbed : IAsyncDisposable
         foreach (var (index, server) in Group.Servers.Index())
         {
             _clientUrls[server] = Settings.Apply(server, index);
+            Stores?.Prepare(server);
             Group.PeerWireOf(server).Delay = _delay;
             _machines[server] = new Machine(server);
             await _machines[server].Install(cancellationToken);
@@ -70,11 +76,17 @@ internal sealed class Testbed : IAsyncDisposable
             server.Program = null;
             await server.StartAgain(cancellationToken);
         }
+
+        foreach (var store in _scenario.Stores)
+        {
+            await Stores!.Create(store, cancellationToken, request => request.Settings.QuotaBytes = _scenario.QuotaBytes);
+        }
     }
 
     public async ValueTask DisposeAsync()
     {
         using var delay = _delay;
+        using var stores = Stores;
         try
         {
             await using var group = _group;
@@ -93,7 +105,8 @@ internal sealed class Testbed : IAsyncDisposable
     private async Task CreateMembers(CancellationToken cancellationToken)
     {
         // With less than a gibibyte free, the store collects blob garbage early.
-        int? diskMebibytes = _scenario.Has(Feature.PowerCuts) ? null : _scenario.Has(Feature.SteadyOverwrites) ? 1024 : 512;
+        var hasMuchData = _scenario.Has(Feature.SteadyOverwrites) || _scenario.HasStores;
+        int? diskMebibytes = _scenario.Has(Feature.PowerCuts) ? null : hasMuchData ? 1024 : 512;
         if (_scenario.Engine == Engine.Postgres)
         {
             var postgres = await PostgresGroup.Start(0, hasWires: true, diskMebibytes, cancellationToken, Settings.CommonFlags);
@@ -108,6 +121,7 @@ internal sealed class Testbed : IAsyncDisposable
 
         var raft = new RaftGroup(Product.Granary, Settings.CommonFlags) { HasWires = true, DiskMebibytes = diskMebibytes };
         _group = raft;
+        Stores = _scenario.HasStores ? new StoreCluster(raft) : null;
         raft.Prepare(_scenario.Voters);
         for (var i = 0; i < _scenario.ReadReplicas; i++)
         {

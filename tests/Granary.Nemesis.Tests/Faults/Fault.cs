@@ -149,4 +149,13 @@ internal enum Fault
 
     /// <summary>All traffic between the witness and the other members is dropped for a while.</summary>
     WitnessIsolated,
+
+    /// <summary>A named store's replica moves. Meanwhile its source, its target or a leader is killed.</summary>
+    ReplicaMoved,
+
+    /// <summary>The same for all replicas of a member.</summary>
+    MemberDrained,
+
+    /// <summary>The same for the replicas that a rebalance moves.</summary>
+    StoresRebalanced,
 }

@@ -1,3 +1,4 @@
+using Granary.Nemesis.Tests.Histories;
 using Granary.Nemesis.Tests.Load;
 using Granary.Nemesis.Tests.Scenarios;
 using static Granary.Nemesis.Tests.Faults.Fault;
@@ -5,7 +6,7 @@ using static Granary.Nemesis.Tests.Faults.Fault;
 namespace Granary.Nemesis.Tests.Faults;
 
 /// <summary>Injects sets of overlapping faults into a cluster, and repairs the cluster after each set.</summary>
-internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Workload workload, Journal journal, Random random)
+internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Workload[] workloads, Journal journal, Random random)
 {
     // Overlapping faults interleave only where they wait, so the state of the faults and of the servers needs no lock.
     private readonly TaskFactory _turns = new(new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler);
@@ -13,7 +14,13 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
     private readonly ProcessFaults _processes = new(testbed, outages, journal, random);
     private readonly NetworkFaults _network = new(testbed, outages, random);
     private readonly DiskFaults _disks = new(testbed, outages, random);
-    private readonly OperatorActions _operator = new(outages, workload.Logins, journal);
+    private readonly OperatorActions _operator = new(outages, Array.Find(workloads, static one => one.Store is null), journal);
+
+    // The store whose leader and followers the current step strikes.
+    private Workload _focus = workloads[0];
+
+    /// <summary>Null unless there are named stores.</summary>
+    public StoreMoves? Moves { get; } = testbed.Stores is null ? null : new(testbed, outages, journal, random);
 
     /// <summary>The number of faults that were injected.</summary>
     public int Count { get; private set; }
@@ -23,12 +30,20 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
 
     private MemberGroup Group => testbed.Group;
 
+    private IReadOnlyList<Server> PossibleLeaders => Moves?.HostsOf(_focus.Store!) ?? testbed.FullVoters;
+
     /// <summary>Injects faults in quick succession, each at another member, and returns when all members run again.</summary>
     /// <remarks>A fault misses, and is not counted, if it finds no victim or the cluster refuses its request.</remarks>
     public async Task Strike(PlannedFault[] faults, CancellationToken cancellationToken)
     {
         await Repair(cancellationToken);
         var leader = await Group.AwaitLeader(Bounds.Convergence, cancellationToken);
+        if (Moves is not null)
+        {
+            _focus = workloads[random.Next(workloads.Length)];
+            leader = faults[0].Fault is LeaderRemoved or FollowerRemoved ? leader : Moves.LeaderOf(_focus.Store!);
+        }
+
         await Task.WhenAll(faults.Select((fault, index) => _turns.StartNew(() => Start(fault, index)).Unwrap()));
         await Repair(cancellationToken);
 
@@ -41,7 +56,7 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
             }
 
             var overlaps = _victims.Count > 0 || Group.Servers.Any(static server => !server.IsRunning);
-            journal.Record($"{planned} at {victim.Endpoint}");
+            _focus.Journal.Record($"{planned} at {victim.Endpoint}");
             _victims.Add(victim);
             var hasStruck = await Inject(planned.Fault, victim, () => Task.Delay(planned.Duration, cancellationToken), cancellationToken);
             _victims.Remove(victim);
@@ -67,6 +82,8 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
             journal.Record("all members are ready");
             journal.Report(journal.Now - start > Bounds.Restart ? [$"the restart of members took from {start} to {journal.Now}"] : []);
         }
+
+        await (Moves?.Settle(cancellationToken) ?? Task.CompletedTask);
     }
 
     // If the leader already has a fault, another one for the leader strikes a possible successor.
@@ -75,7 +92,8 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
         var candidates = fault switch
         {
             WitnessKilled or WitnessIsolated => [testbed.Witness!],
-            FollowerRemoved or LeadershipMoved => testbed.FullVoters,
+            FollowerRemoved => testbed.FullVoters,
+            LeadershipMoved => PossibleLeaders,
             _ => testbed.FullMembers,
         };
         var isForAny = fault is DiskNearlyFull or Defragmented;
@@ -87,7 +105,8 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
     private async Task<bool> Inject(Fault fault, Server victim, Func<Task> lasting, CancellationToken cancellationToken)
     {
         var other = testbed.FullMembers.Where(server => server != victim).MinBy(_ => random.Next());
-        var otherVoter = testbed.FullVoters.Where(server => server != victim).MinBy(_ => random.Next());
+        var voters = fault == LeadershipMoved ? PossibleLeaders : testbed.FullVoters;
+        var otherVoter = voters.Where(server => server != victim).MinBy(_ => random.Next());
         switch (fault)
         {
             case LeaderKilled or FollowerKilled or WitnessKilled:
@@ -99,14 +118,20 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
                 break;
             case FollowerNeedsSnapshot:
                 await _processes.Kill([victim], cancellationToken);
-                await Task.WhenAll(lasting(), workload.OutrunShortLog(other!));
+                await Task.WhenAll([lasting(), .. workloads.Select(workload => workload.OutrunShortLog(other!))]);
                 break;
             case LeaderPowerCut or FollowerPowerCut or AllPowerCut:
                 await _processes.CutPower(fault == AllPowerCut ? Group.Servers : [victim], cancellationToken);
                 break;
-            case FollowerWiped or ReplicaWiped:
+            case FollowerWiped:
                 await _processes.Kill([victim], cancellationToken);
-                Directory.Delete(Path.Combine(victim.DataDirectory, fault == ReplicaWiped ? "store" : ""), recursive: true);
+                Directory.Delete(victim.DataDirectory, recursive: true);
+                await (Moves?.Evacuate(victim, cancellationToken) ?? Task.CompletedTask);
+                break;
+            case ReplicaWiped:
+                await _processes.Kill([victim], cancellationToken);
+                var replicas = Directory.GetDirectories(victim.DataDirectory, "store", SearchOption.AllDirectories);
+                Array.ForEach(replicas, static replica => Directory.Delete(replica, recursive: true));
                 break;
             case AllKilledAndWiped:
                 await _processes.KillAllAndWipe(cancellationToken);
@@ -134,7 +159,7 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
                 await _network.DisturbPeerConnections(fault, victim, lasting);
                 break;
             case ConnectionsReset:
-                await _network.ResetConnections(lasting, cancellationToken);
+                await outages.During(OutageKind.PeersReset, Group.Servers, () => _network.ResetConnections(lasting, cancellationToken));
                 break;
             case ConnectionsHalfOpen:
                 return await _network.LeaveHalfOpen(other!, victim, lasting);
@@ -153,11 +178,14 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
                 await _disks.Stall(fault == AllDisksStalled ? Group.Servers : [victim], lasting);
                 break;
             case LeaderRemoved or FollowerRemoved:
+                await (Moves?.Evacuate(victim, cancellationToken) ?? Task.CompletedTask);
                 return await _operator.Remove(otherVoter!, victim, cancellationToken);
             case LeadershipMoved:
-                return await _operator.MoveLeader(victim, otherVoter!, cancellationToken);
+                return await new OperatorActions(outages, _focus, journal).MoveLeader(victim, otherVoter!, cancellationToken);
             case Defragmented:
-                return await _operator.Defragment(victim, cancellationToken);
+                return await new OperatorActions(outages, _focus, journal).Defragment(victim, cancellationToken);
+            case ReplicaMoved or MemberDrained or StoresRebalanced:
+                return await Moves!.Interrupt(fault, _focus.Store!, lasting, cancellationToken);
             default:
                 throw new ArgumentOutOfRangeException(nameof(fault));
         }

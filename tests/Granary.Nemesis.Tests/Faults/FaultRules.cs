@@ -25,6 +25,7 @@ internal static class FaultRules
             ConnectionsReset => hasFollowers || isPostgres,
             LeadershipMoved or FollowerRemoved => scenario.Voters > 1,
             LeaderRemoved => isRaft && scenario.Voters > 1,
+            ReplicaMoved or MemberDrained or StoresRebalanced => scenario.HasStores,
             FollowerNeedsSnapshot => scenario.Has(Feature.ShortLog),
             WitnessKilled or WitnessIsolated => scenario.Has(Feature.Witness),
             LeaderPowerCut or FollowerPowerCut or AllPowerCut => scenario.Has(Feature.PowerCuts),
@@ -39,7 +40,8 @@ internal static class FaultRules
 
     /// <summary>Whether a fault overlaps with no other: it ends all members, or its repair needs the others.</summary>
     public static bool IsExclusive(Fault fault) => fault is AllKilled or AllKilledAndWiped or AllPowerCut or FollowerRemoved
-        or LeaderRemoved or FollowerWiped or ReplicaWiped or LeaderTakenForDead or AllDisksSlow or AllDisksStalled;
+        or LeaderRemoved or FollowerWiped or ReplicaWiped or LeaderTakenForDead or AllDisksSlow or AllDisksStalled
+        or ReplicaMoved or MemberDrained or StoresRebalanced;
 
     /// <summary>Whether a fault has no duration of its own.</summary>
     public static bool IsInstant(Fault fault) => fault is AllKilled or AllKilledAndWiped or AllPowerCut or FollowerRemoved or LeaderRemoved

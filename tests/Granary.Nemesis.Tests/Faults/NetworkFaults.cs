@@ -12,8 +12,14 @@ internal sealed class NetworkFaults(Testbed testbed, OutageRecorder outages, Ran
     public Task DisturbDatabaseConnections(Fault fault, Server victim, Func<Task> lasting) =>
         Disturb(((PostgresGroup)Group).WireOf(victim), fault, [victim], lasting);
 
-    public Task DisturbPeerConnections(Fault fault, Server victim, Func<Task> lasting) =>
-        Disturb(Group.PeerWireOf(victim), fault, fault == FollowerUnreachable ? [victim] : OthersThan(victim), lasting);
+    public Task DisturbPeerConnections(Fault fault, Server victim, Func<Task> lasting)
+    {
+        // One store's follower is another's leader.
+        List<Server> cutOff = testbed.Stores is not null ? [.. Group.Servers]
+            : fault == FollowerUnreachable ? [victim]
+            : OthersThan(victim);
+        return Disturb(Group.PeerWireOf(victim), fault, cutOff, lasting);
+    }
 
     public async Task Isolate(Server victim, Func<Task> lasting)
     {
@@ -57,8 +63,11 @@ internal sealed class NetworkFaults(Testbed testbed, OutageRecorder outages, Ran
             return false;
         }
 
-        Group.HalfOpen(reset, silent);
-        await lasting();
+        await outages.During(OutageKind.PeersReset, [reset, silent], () =>
+        {
+            Group.HalfOpen(reset, silent);
+            return lasting();
+        });
         Group.PeerWireOf(reset).CloseHalfOpen();
         Group.PeerWireOf(silent).CloseHalfOpen();
         return true;

@@ -1,10 +1,11 @@
 using System.Collections.Concurrent;
+using System.Text.RegularExpressions;
 using Granary.Nemesis.Tests.Histories;
 
 namespace Granary.Nemesis.Tests.Faults;
 
 /// <summary>Records when members were not healthy, on the clock of the history. It is thread-safe.</summary>
-internal sealed class OutageRecorder
+internal sealed partial class OutageRecorder
 {
     // A member's log arrives later than the errors of its calls.
     private static readonly TimeSpan LogDelay = TimeSpan.FromSeconds(1);
@@ -46,8 +47,12 @@ internal sealed class OutageRecorder
         servers.ToList().ForEach(server => End(server, kind, start));
     }
 
+    [GeneratedRegex(@"\bstore ([a-z]+): ")]
+    private static partial Regex StorePrefix();
+
     private void OnLogLine(Server server, string line)
     {
+        var store = StorePrefix().Match(line) is { Success: true } prefix ? prefix.Groups[1].Value : null;
         if (Server.IsReadyLine(line) && _downSince.TryRemove(server, out var since))
         {
             End(server, OutageKind.Down, since);
@@ -59,9 +64,10 @@ internal sealed class OutageRecorder
         else if (Says("Loaded the snapshot") || Says("Loaded the base snapshot"))
         {
             Interlocked.Increment(ref _snapshotLoads);
-            End(server, OutageKind.Snapshot, _journal.Now);
+            _ended.Enqueue(new(server.Endpoint, OutageKind.Snapshot, _journal.Now, _journal.Now) { Store = store });
         }
-        else if ((Says("can no longer use the log") && Says("is full")) || (_isPostgres && Says("which the log no longer contains")))
+        else if ((store is null && Says("can no longer use the log") && Says("is full"))
+            || (_isPostgres && Says("which the log no longer contains")))
         {
             // It exits if it must lead without disk space, and restarts its server if its next record was dropped.
             _downSince.TryAdd(server, _journal.Now - LogDelay);

@@ -40,6 +40,7 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
         FailureKind.Forbidden => false,
         FailureKind.Expired => true,
         _ when health.Was(failure.Member, OutageKind.Down, call.Start, failure.Time) => true,
+        FailureKind.Unavailable => health.Was(failure.Member, OutageKind.Disconnected, call.Start, failure.Time),
         FailureKind.NoLeader => MayHaveLackedLeader(failure),
         FailureKind.NoSpace => call.Operation is not Operation.Read && MayHaveLackedSpace(call, failure),
 
@@ -60,6 +61,8 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
 
         // A slow reader notices the end of its stream late.
         _ when health.Was(failure.Member, OutageKind.Down, watcher.Opened, failure.Time) => true,
+        FailureKind.Unavailable =>
+            health.Was(failure.Member, OutageKind.Disconnected, watcher.IsSlow ? watcher.Opened : failure.Time, failure.Time),
         FailureKind.NoLeader => MayHaveLackedLeader(failure)
             || (watcher.IsSlow && health.MayHaveWaited(failure.Member, watcher.Opened, failure.Time)),
 

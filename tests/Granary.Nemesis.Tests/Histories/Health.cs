@@ -37,7 +37,8 @@ internal sealed class Health(IReadOnlyList<Outage> outages, int spareVoters, par
     private bool LackedQuorum(TimeSpan start, TimeSpan end)
     {
         var current = outages
-            .Where(outage => outage.Kind is not (OutageKind.Snapshot or OutageKind.Degraded) && !readReplicas.Contains(outage.Member))
+            .Where(static outage => outage.Kind is OutageKind.Down or OutageKind.CutOff or OutageKind.Paused or OutageKind.DiskFull)
+            .Where(outage => outage.HasReplica && !readReplicas.Contains(outage.Member))
             .Where(outage => outage.Overlaps(start, end))
             .ToList();
         return current.Exists(last =>

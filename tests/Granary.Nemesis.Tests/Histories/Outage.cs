@@ -3,6 +3,12 @@ namespace Granary.Nemesis.Tests.Histories;
 /// <summary>A period in which a member, identified by its endpoint, was not healthy.</summary>
 internal sealed record Outage(string Member, OutageKind Kind, TimeSpan Start, TimeSpan End)
 {
+    /// <summary>The named store whose snapshot was loaded.</summary>
+    public string? Store { get; init; }
+
+    /// <summary>Whether the member may have had a replica. Otherwise its outage costs no quorum.</summary>
+    public bool HasReplica { get; init; } = true;
+
     public bool Overlaps(TimeSpan start, TimeSpan end) => Start <= end && End >= start;
 }
 
@@ -23,4 +29,10 @@ internal enum OutageKind
 
     /// <summary>A snapshot replaced the log records that had the outcomes of its writes.</summary>
     Snapshot,
+
+    /// <summary>Its connections with other members were reset, which only a relayed client may notice.</summary>
+    PeersReset,
+
+    /// <summary>Its clients' connections to a named store may have closed, because a replica has left or a relay has failed.</summary>
+    Disconnected,
 }

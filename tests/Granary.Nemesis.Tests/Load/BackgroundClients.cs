@@ -1,5 +1,6 @@
 using Granary.Nemesis.Tests.Histories;
 using Granary.Nemesis.Tests.Scenarios;
+using static Granary.Nemesis.Tests.Load.CallRecorder;
 
 namespace Granary.Nemesis.Tests.Load;
 
@@ -66,7 +67,7 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
     {
         for (var i = 0; i < 12; i++)
         {
-            var write = recorder.Do(Caller, new Operation.Write(["filler"], recorder.NewValue(Caller, 64_000)), member);
+            var write = recorder.Do(Caller, new Operation.Write(["filler"], NewValue(Caller, 64_000)), member);
             if (await write is null)
             {
                 return;
@@ -84,7 +85,7 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
         var (lease, ttl) = ((2L * round) + 1, TimeSpan.FromSeconds(round % 2 == 0 ? 10 : 2));
         if (await recorder.Do(Caller, new Operation.Renew(lease, ttl), member) is not null)
         {
-            await recorder.Do(Caller, new Operation.Write([$"abandoned-{round}"], recorder.NewValue(Caller, 10), lease), member);
+            await recorder.Do(Caller, new Operation.Write([$"abandoned-{round}"], NewValue(Caller, 10), lease), member);
         }
     }
 
@@ -97,7 +98,7 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
 
     private Task<Answer?> Overwrite(int[] numbers, int member) => recorder.Do(
         Caller,
-        new Operation.Write([.. numbers.Select(static number => $"data-{number:D5}")], recorder.NewValue(Caller, OverwrittenValueBytes)),
+        new Operation.Write([.. numbers.Select(static number => $"data-{number:D5}")], NewValue(Caller, OverwrittenValueBytes)),
         member);
 
     // With revocations, every second round deletes its keys through their lease.
@@ -112,7 +113,7 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
 
         foreach (var keys in Enumerable.Range(0, BulkKeys).Select(number => $"{prefix}{number:D4}").Chunk(MaxKeysPerTxn))
         {
-            if (await recorder.Do(Caller, new Operation.Write(keys, recorder.NewValue(Caller, 10), lease), member) is null)
+            if (await recorder.Do(Caller, new Operation.Write(keys, NewValue(Caller, 10), lease), member) is null)
             {
                 break;
             }
@@ -124,7 +125,7 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
     private async Task WritePopularKey(int member)
     {
         var isLarge = watchers.AreWatching && _largePopularValues < LargePopularValues;
-        var write = new Operation.Write([WatchClients.PopularKey], recorder.NewValue(Caller, isLarge ? scenario.MaxValueBytes : 100));
+        var write = new Operation.Write([WatchClients.PopularKey], NewValue(Caller, isLarge ? scenario.MaxValueBytes : 100));
         if (await recorder.Do(Caller, write, member) is not null && isLarge)
         {
             Interlocked.Increment(ref _largePopularValues);

@@ -13,10 +13,12 @@ internal sealed class CallRecorder(IReadOnlyList<MemberConnection> members, Requ
     // After this time a client leaves its call running and moves on. Otherwise all clients would soon wait at a member that is cut off.
     public static readonly TimeSpan SlowCall = TimeSpan.FromMilliseconds(300);
 
+    // All stores share it, so that a value that crosses to another store is one that no client of that store has written.
+    private static int _values;
+
     private readonly ConcurrentBag<Call> _calls = [];
     private readonly TimeSpan[] _unavailableAt = new TimeSpan[members.Count];
     private int _writes;
-    private int _values;
 
     public IReadOnlyList<Call> Calls => [.. _calls];
 
@@ -26,7 +28,7 @@ internal sealed class CallRecorder(IReadOnlyList<MemberConnection> members, Requ
     public int AcknowledgedWrites => Volatile.Read(ref _writes);
 
     /// <summary>Returns the name of a value that no other call writes.</summary>
-    public string NewValue(Caller caller, int bytes) => Payload.Name(caller.Number, Interlocked.Increment(ref _values), bytes);
+    public static string NewValue(Caller caller, int bytes) => Payload.Name(caller.Number, Interlocked.Increment(ref _values), bytes);
 
     /// <summary>Returns null if there was no response, or if the operation is a write that has to wait for a compaction.</summary>
     public async Task<Answer?> Do(Caller caller, Operation operation, int member)

@@ -24,8 +24,8 @@ internal sealed class Logins : IDisposable
     public Metadata Of(string user) => _headers.IsEmpty ? Metadata.Empty : _headers[user];
 
     /// <summary>Returns metadata for root's calls that a server accepts now.</summary>
-    public async Task<Metadata> LogInAsRoot(Server server) =>
-        _headers.IsEmpty ? Metadata.Empty : await LogIn(server.Channel, Root, Generous);
+    public async Task<Metadata> LogInAsRoot(GrpcChannel channel) =>
+        _headers.IsEmpty ? Metadata.Empty : await LogIn(channel, Root, Generous);
 
     /// <summary>Enables authentication.</summary>
     /// <param name="channel">A channel to a server on which authentication is still disabled.</param>

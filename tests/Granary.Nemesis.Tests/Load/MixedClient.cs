@@ -1,5 +1,6 @@
 using Granary.Nemesis.Tests.Histories;
 using Granary.Nemesis.Tests.Scenarios;
+using static Granary.Nemesis.Tests.Load.CallRecorder;
 
 namespace Granary.Nemesis.Tests.Load;
 
@@ -37,7 +38,7 @@ internal sealed class MixedClient(Scenario scenario, Caller caller, CallRecorder
             var operation = Next();
             var call = recorder.Do(caller, operation, member);
             var mayMoveOn = operation is not Operation.Lock && slow.Count < MaxSlowCalls;
-            await ((Task)call).WaitAsync(mayMoveOn ? CallRecorder.SlowCall : Timeout.InfiniteTimeSpan, CancellationToken.None)
+            await ((Task)call).WaitAsync(mayMoveOn ? SlowCall : Timeout.InfiniteTimeSpan, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (call.IsCompleted && await call is { } answer)
             {
@@ -114,11 +115,11 @@ internal sealed class MixedClient(Scenario scenario, Caller caller, CallRecorder
         }
     }
 
-    private string SmallValue() => recorder.NewValue(caller, 10);
+    private string SmallValue() => NewValue(caller, 10);
 
     // One value in ten has a size that is uniform in its logarithm.
     private string Value(int maxBytes) =>
-        _random.Next(10) == 0 ? recorder.NewValue(caller, (int)(10 * Math.Pow(maxBytes / 10.0, _random.NextDouble()))) : SmallValue();
+        _random.Next(10) == 0 ? NewValue(caller, (int)(10 * Math.Pow(maxBytes / 10.0, _random.NextDouble()))) : SmallValue();
 
     private void Learn(Operation operation, Answer answer)
     {

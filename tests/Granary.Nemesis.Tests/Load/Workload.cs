@@ -1,12 +1,13 @@
 using Granary.Nemesis.Tests.Histories;
 using Granary.Nemesis.Tests.Scenarios;
+using Grpc.Net.Client;
 
 namespace Granary.Nemesis.Tests.Load;
 
-/// <summary>Owns the clients of a scenario, and collects their calls and observations into a history.</summary>
+/// <summary>Owns the clients of one store, and collects their calls and observations into a history.</summary>
 internal sealed class Workload : IAsyncDisposable
 {
-    private const int MixedClients = 16;
+    private static readonly int MixedClients = Tier.Count(quick: 16, full: 16, "GRANARY_NEMESIS_CLIENTS");
 
     private readonly Scenario _scenario;
     private readonly CancellationTokenSource _ending = new();
@@ -15,19 +16,26 @@ internal sealed class Workload : IAsyncDisposable
     private readonly BackgroundClients _background;
     private Task _calling = Task.CompletedTask;
 
-    public Workload(Scenario scenario, Testbed testbed, Journal journal)
+    public Workload(Scenario scenario, Testbed testbed, Journal journal, string? store)
     {
+        Store = store;
+        Journal = journal.About(store);
         _scenario = scenario;
         _members = [.. testbed.FullMembers.Select(Connect)];
         Size = new SizeModel(scenario.MaxStoreBytes);
         _log = new EventLog(Size);
         var requests = new Requests(Logins);
         Recorder = new CallRecorder(_members, requests, Size, journal);
-        Watchers = new WatchClients(scenario, _members, requests, _log, journal);
+        Watchers = new WatchClients(scenario, _members, requests, _log, Journal);
         _background = new BackgroundClients(scenario, Recorder, _log, Size, Watchers);
 
-        MemberConnection Connect(Server server) => new(server.Endpoint, testbed.ClientUrlOf(server), testbed.Settings.Authority);
+        MemberConnection Connect(Server server) => new(server.Endpoint, testbed.ClientUrlOf(server, store), testbed.Settings.Authority);
     }
+
+    /// <summary>The store's name; null for the default store.</summary>
+    public string? Store { get; }
+
+    public Journal Journal { get; }
 
     public Logins Logins { get; } = new();
 
@@ -36,6 +44,10 @@ internal sealed class Workload : IAsyncDisposable
     public CallRecorder Recorder { get; }
 
     public WatchClients Watchers { get; }
+
+    /// <summary>The channel for the nemesis' own calls to this store.</summary>
+    public GrpcChannel ChannelOf(Server server) =>
+        Store is null ? server.Channel : _members.Single(member => member.Endpoint == server.Endpoint).Channel;
 
     /// <summary>Prepares the store, and starts all clients.</summary>
     public async Task Start(CancellationToken cancellationToken)

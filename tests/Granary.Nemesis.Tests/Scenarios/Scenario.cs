@@ -12,6 +12,11 @@ internal sealed record Scenario(int Seed, Engine Engine, int Voters)
 
     public int ReadReplicas { get; init; }
 
+    /// <summary>The named stores, which each get the whole load. If there are none, the default store gets it.</summary>
+    public IReadOnlyList<string> Stores { get; init; } = [];
+
+    public bool HasStores => Stores.Count > 0;
+
     public IReadOnlySet<Feature> Features { get; init; } = new HashSet<Feature>();
 
     public int MaxValueBytes { get; init; } = 100;
@@ -47,6 +52,7 @@ internal sealed record Scenario(int Seed, Engine Engine, int Voters)
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
         $"seed {Seed}: {Engine}, {Voters} voters, {ReadReplicas} read replicas, values up to {MaxValueBytes} bytes; " +
+        $"{(HasStores ? "named stores; " : "")}" +
         $"{string.Join(", ", Features.Order())}; {string.Join(", ", Plan.Select(static step => string.Join(" + ", step)))}");
 }
 

@@ -25,8 +25,39 @@ internal static class Swarm
             ReadReplicas = engine == Engine.Raft ? Pick(random, 0, 0, 0, 1, 1, 2) : 0,
             MaxValueBytes = Pick(random, 100, 4_000, 100_000, 1_000_000, 1_000_000),
         };
+        return DrawRest(scenario, random);
+    }
+
+    /// <summary>Draws three named stores on four to six members, with a move, a drain and a rebalance among the other faults.</summary>
+    public static Scenario DrawWithStores(int seed)
+    {
+        var random = RandomOf(seed, part: 5);
+        var voters = Pick(random, 3, 3, 3, 5);
+        var cluster = new Scenario(seed, Engine.Raft, voters)
+        {
+            Stores = ["red", "green", "blue"],
+            ReadReplicas = voters == 3 ? Pick(random, 1, 1, 2) : Pick(random, 0, 1),
+            MaxValueBytes = Pick(random, 100, 4_000, 100_000, 1_000_000),
+        };
+        var scenario = DrawRest(cluster, random);
+        var plan = scenario.Plan.ToList();
+        plan.Insert(random.Next(plan.Count + 1), Step(Fault.ReplicaMoved));
+
+        // After a drain, a rebalance always has replicas to move.
+        plan.InsertRange(random.Next(plan.Count + 1), [Step(Fault.MemberDrained), Step(Fault.StoresRebalanced)]);
+        return scenario with { Plan = plan };
+
+        PlannedFault[] Step(Fault fault) => [new(fault, TimeSpan.FromSeconds(Pick(random, 0, 1, 4)))];
+    }
+
+    /// <summary>The seed is hashed, because the first values of <see cref="Random"/> are linear in it.</summary>
+    public static Random RandomOf(int seed, int part) =>
+        new(BitConverter.ToInt32(SHA256.HashData([.. BitConverter.GetBytes(seed), .. BitConverter.GetBytes(part)])));
+
+    private static Scenario DrawRest(Scenario cluster, Random random)
+    {
         var features = new HashSet<Feature>();
-        scenario = scenario with { Features = features };
+        var scenario = cluster with { Features = features };
         foreach (var feature in Enum.GetValues<Feature>())
         {
             if (random.NextDouble() < ProbabilityOf(feature) && IsPossible(feature, scenario))
@@ -37,10 +68,6 @@ internal static class Swarm
 
         return scenario with { Plan = DrawPlan(scenario, random) };
     }
-
-    /// <summary>The seed is hashed, because the first values of <see cref="Random"/> are linear in it.</summary>
-    public static Random RandomOf(int seed, int part) =>
-        new(BitConverter.ToInt32(SHA256.HashData([.. BitConverter.GetBytes(seed), .. BitConverter.GetBytes(part)])));
 
     // The features that take much CPU time, or that weaken the checks, are rarer.
     private static double ProbabilityOf(Feature feature) => feature switch
@@ -54,6 +81,11 @@ internal static class Swarm
     // A feature depends only on those before it in the enum.
     private static bool IsPossible(Feature feature, Scenario scenario) => feature switch
     {
+        // The last release has no named stores, and three of these loads would leave two CPUs no time for heartbeats.
+        LastRelease or BusyClients or SteadyOverwrites or ManyWatchers when scenario.HasStores => false,
+
+        // A witness hosts no replica, and a move needs four hosts.
+        Witness when scenario.HasStores => scenario.Voters + scenario.ReadReplicas > 4,
         Witness => scenario is { Engine: Engine.Raft, Voters: > 1 },
         LastRelease => scenario.Voters == 3,
         Distance => scenario is { Engine: Engine.Raft, Voters: > 1 },
@@ -104,7 +136,7 @@ internal static class Swarm
     // Most kinds of failure have many variants in the enum. These have few, or are the most common in operation.
     private static int WeightOf(Fault fault) => fault switch
     {
-        Fault.ConnectionsHalfOpen or Fault.AllDisksSlow or Fault.FollowerNeedsSnapshot => 4,
+        Fault.ConnectionsHalfOpen or Fault.AllDisksSlow or Fault.FollowerNeedsSnapshot or Fault.ReplicaMoved => 4,
         Fault.LeaderKilled or Fault.ConnectionsReset => 3,
         _ => 1,
     };
