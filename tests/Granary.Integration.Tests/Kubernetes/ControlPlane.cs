@@ -64,14 +64,15 @@ internal sealed class ControlPlane : IAsyncDisposable
     /// <summary>Starts all three, and returns when the API server is ready.</summary>
     /// <param name="store">The API server's flags that locate its store.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
-    public static async Task<ControlPlane> Start(string[] store, CancellationToken cancellationToken)
+    /// <param name="isApiOnly">Whether to start only the API server, which kubectl cannot reach then.</param>
+    public static async Task<ControlPlane> Start(string[] store, CancellationToken cancellationToken, bool isApiOnly = false)
     {
         var plane = new ControlPlane(await Repository.Tool("get-kubernetes", cancellationToken), Directory.CreateTempSubdirectory("granary-kubernetes-").FullName);
         try
         {
             plane._store = store;
             await plane.StartApi(cancellationToken);
-            await plane.StartRest(cancellationToken);
+            await (isApiOnly ? Task.CompletedTask : plane.StartRest(cancellationToken));
             return plane;
         }
         catch
@@ -86,6 +87,14 @@ internal sealed class ControlPlane : IAsyncDisposable
     {
         await _api!.Kill(cancellationToken);
         _accountKeys.RemoveRange(0, _accountKeys.Count - 1);
+        await StartApi(cancellationToken);
+    }
+
+    /// <summary>Restarts the API server with a further flag, which overrides an earlier one.</summary>
+    public async Task RestartApi(string flag, CancellationToken cancellationToken)
+    {
+        await _api!.Kill(cancellationToken);
+        _store = [.. _store, flag];
         await StartApi(cancellationToken);
     }
 
