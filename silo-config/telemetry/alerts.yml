@@ -184,6 +184,14 @@ groups:
           summary: "The store {{ $labels.store }} has an active alarm."
           description: "Run `etcdctl alarm list` at the store's endpoint."
 
+      - alert: GranaryNamedStoreBackupLag
+        expr: max by (job, store) (granary_named_store_backup_lag_seconds > ignoring (store) group_left granary_backup_interval_seconds + 60)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The backup of the store {{ $labels.store }} lacks the writes of the last {{ $value | humanizeDuration }}."
+          description: "`granary status` at the store's endpoint and its leader's log name the cause."
+
       - alert: GranaryFilesNearLimit
         expr: process_open_fds / process_max_fds > 0.8
         for: 10m

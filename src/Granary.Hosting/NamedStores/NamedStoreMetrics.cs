@@ -21,6 +21,8 @@ internal static class NamedStoreMetrics
         Gauge("alarms", "The store's active alarms.", static runner => runner.Storage?.Replica.State.Alarms.Count);
         Gauge("size_bytes", "Size of the data and its history, which counts toward the quota.", static runner => runner.SizeBytes);
         Gauge("quota_bytes", "The store's quota; negative for none.", static runner => runner.Row.QuotaBytes);
+        Gauge("backup_lag_seconds", "Age of the oldest change that the store's backup cannot restore yet.",
+            static runner => (long?)runner.BackupLag?.TotalSeconds);
         meter.CreateObservableGauge(
             "granary.connections.relayed", () => router.RelayedCount, description: "Client connections relayed to another member.");
 

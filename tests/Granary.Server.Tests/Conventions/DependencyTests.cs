@@ -109,7 +109,9 @@ public sealed class DependencyTests
         var folders = Directory.GetFiles(hosting, "*.cs", SearchOption.AllDirectories)
             .Where(file => names.Any(File.ReadAllText(file).Contains))
             .Select(file => Path.GetRelativePath(hosting, file).Split(Path.DirectorySeparatorChar)[0]);
-        Assert.Equal(["Engines", "Witnesses"], folders.Distinct().Order());
+
+        // Only Raft has named stores and witnesses.
+        Assert.Equal(["Engines", "NamedStores", "Witnesses"], folders.Distinct().Order());
     }
 
     [Fact]

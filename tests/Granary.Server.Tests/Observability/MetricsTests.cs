@@ -238,6 +238,9 @@ public sealed partial class MetricsTests
                       - { series: 'granary_named_store_alarms{store="full", instance="a"}', values: "1+0x12" }
                       - { series: 'granary_named_store_size_bytes{store="unlimited", instance="a"}', values: "90+0x12" }
                       - { series: 'granary_named_store_quota_bytes{store="unlimited", instance="a"}', values: "-1+0x12" }
+                      - { series: 'granary_backup_interval_seconds{instance="a"}', values: "10+0x12" }
+                      - { series: 'granary_named_store_backup_lag_seconds{store="full", instance="a"}', values: "65+0x12" }
+                      - { series: 'granary_named_store_backup_lag_seconds{store="down", instance="a"}', values: "0+60x12" }
                     promql_expr_test:
                       - expr: count by (alertname, store) (ALERTS{alertstate="firing", store!=""})
                         eval_time: 11m
@@ -246,6 +249,7 @@ public sealed partial class MetricsTests
                           - { labels: '{alertname="GranaryNamedStoreNoLeader", store="down"}', value: 1 }
                           - { labels: '{alertname="GranaryNamedStoreNearQuota", store="full"}', value: 1 }
                           - { labels: '{alertname="GranaryNamedStoreAlarm", store="full"}', value: 1 }
+                          - { labels: '{alertname="GranaryNamedStoreBackupLag", store="down"}', value: 1 }
                 """,
                 Cancellation);
             var run = await Promtool("", "test", "rules", file);

@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Granary.Api.Calls;
 using Granary.Api.Services;
+using Granary.Backup.Uploading;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Placement;
@@ -72,6 +73,8 @@ internal sealed class OpenReplica : IServiceProvider, IAsyncDisposable
 
     public ServerStorage? Storage => _store.Storage;
 
+    public BackupMonitor? Backup { get; private set; }
+
     public RaftEngine? Raft => _engine.Raft;
 
     public long ReceivedBytes => Raft?.Member.Fetcher.ReceivedBytes ?? 0;
@@ -138,6 +141,7 @@ internal sealed class OpenReplica : IServiceProvider, IAsyncDisposable
     {
         _store.Registrations.AddSingleton(Process.GetRequiredService<LeaderConnection>().ForStore(_lifetime.ApplicationStopped));
         _store.Build(this);
+        Backup = _store.Services.GetRequiredService<BackupMonitor>();
 
         var services = _adapters.Registrations;
         services.AddSingleton(_context.Diagnostics.Loggers).AddSingleton(Clients.Traffic);

@@ -64,6 +64,9 @@ internal sealed partial class ReplicaRunner : IReplicaHost
     /// <summary>Null unless the replica is open.</summary>
     public ReplicaClients? Clients => _isServing ? _open?.Clients : null;
 
+    /// <summary>Null unless the replica is open.</summary>
+    public TimeSpan? BackupLag => _isServing ? _open?.Backup?.Lag : null;
+
     public long? SizeBytes
     {
         get
