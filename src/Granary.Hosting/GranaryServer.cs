@@ -6,7 +6,6 @@ using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.NamedStores;
-using Granary.Hosting.NamedStores.Routing;
 using Granary.Hosting.Startup;
 using Granary.Hosting.Stores;
 using Granary.Platform;
@@ -152,7 +151,8 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         // Building the silo takes longest, so the handlers are built concurrently with it.
         var silo = Task.Run(app.Services.GetRequiredService<Silo>, CancellationToken.None);
         RequestDelegate serveDefault = HttpComposition.CreateDispatcher(app.Services, _context.Options).Serve;
-        app.Run(http => (http.Features.Get<StoreRoute>()?.Serve ?? serveDefault)(http));
+        var router = app.Services.GetRequiredService<NamedStoreSet>().Router;
+        app.Run(http => router.Serve(http, serveDefault));
         await silo;
         app.Services.BeginInstruments();
         return app;

@@ -38,6 +38,8 @@ public sealed class StoreRoutingTests : StoreTest
             await AssertFails(new KV.KVClient(guest).PutAsync(put, Call), StatusCode.PermissionDenied, "etcdserver: permission denied");
             await AssertFails(new KV.KVClient(other).PutAsync(put, Call), StatusCode.PermissionDenied, "not allow the client \"operator\"");
             await AssertFails(new KV.KVClient(unknown).PutAsync(put, Call), StatusCode.NotFound, "there is no store \"b\"");
+            Assert.Equal(HttpStatusCode.OK, await StatusOfReusedConnection(member, "a"));
+            Assert.Equal(HttpStatusCode.MisdirectedRequest, await StatusOfReusedConnection(member, "b"));
         }
 
         Assert.Null(await Read(operators, "key"));
@@ -68,6 +70,21 @@ public sealed class StoreRoutingTests : StoreTest
         }
 
         await group.StartAll(Cancellation);
+    }
+
+    // Like a browser, it asks for a store on a connection that it has opened to the store "a".
+    private async Task<HttpStatusCode> StatusOfReusedConnection(Server member, string store)
+    {
+        var (certificate, key) = _authority.Issue("root");
+        var opened = new Uri(UrlOf(member, "a"));
+        string[] arguments =
+        [
+            "--silent", "--http2", "--noproxy", "*", "--output", "/dev/null", "--write-out", "%{http_code}",
+            "--cacert", _authority.CertificateFile, "--cert", certificate, "--key", key, "--resolve", $"{opened.Authority}:127.0.0.1",
+            "--header", $"Host: {new Uri(UrlOf(member, store)).Authority}", $"{opened}version",
+        ];
+        var curl = await Tool.End(Tool.Start("curl", arguments), Cancellation);
+        return Enum.Parse<HttpStatusCode>(curl.Output);
     }
 
     private GrpcChannel Connect(Server member, string? store, string commonName)

@@ -50,9 +50,21 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
             return Route(connection, next, store => store.Port == port.Number, "on this port");
         }
 
-        return StoreNamedBy(connection.Features.Get<ITlsHandshakeFeature>()?.HostName) is { } name
+        return StoreNamedBy(ServerNameOf(connection.Features)) is { } name
             ? Route(connection, next, store => store.Name == name, CatalogErrors.Quoted(name))
             : next(connection);
+    }
+
+    /// <summary>Passes a request to its connection's store.</summary>
+    public Task Serve(HttpContext http, RequestDelegate serveDefault)
+    {
+        if (IsMisdirected(http))
+        {
+            http.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
+            return Task.CompletedTask;
+        }
+
+        return (http.Features.Get<StoreRoute>()?.Serve ?? serveDefault)(http);
     }
 
     public bool Serves(ulong storeId) => !_isClosed && LocalClients(Catalog.State.FindStore(storeId)) is not null;
@@ -85,10 +97,20 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         return next(connection);
     }
 
+    // Empty unless the name selects the connection's store.
+    private static string ServerNameOf(IFeatureCollection connection) => connection.Get<StorePorts.Port>() is null
+        ? connection.Get<RelayedClient>()?.ServerName ?? connection.Get<ITlsHandshakeFeature>()?.HostName ?? ""
+        : "";
+
+    // A browser uses one HTTP/2 connection for all names that its certificate covers. After status 421, it opens another.
+    private bool IsMisdirected(HttpContext http) =>
+        !StoreRoute.IsGrpc(http) && HttpProtocol.IsHttp2(http.Request.Protocol)
+        && ServerNameOf(http.Features) is { Length: > 0 } name && StoreNamedBy(name) != StoreNamedBy(http.Request.Host.Host);
+
     // The other members' patterns count too, so that a member with a forgotten flag does not send a tenant to the default store.
-    private string? StoreNamedBy(string? serverName)
+    private string? StoreNamedBy(string serverName)
     {
-        if (string.IsNullOrEmpty(serverName))
+        if (serverName.Length == 0)
         {
             return null;
         }
@@ -179,6 +201,7 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
             Address = (connection.RemoteEndPoint as IPEndPoint)?.ToString() ?? "",
             Purpose = (int)listener.Purpose,
             IsSecure = listener.IsSecure,
+            ServerName = ServerNameOf(connection.Features),
             NamesUser = connection.Features.Get<CertificateUser>() is not null,
         };
         var certificate = connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
