@@ -39,6 +39,11 @@ internal static class StoreCreateCommand
             request.Settings = settings.Read(parsed);
             await Retry(Declare, parsed.GetValue(retryFor), session, cancellationToken);
             var store = await session.StatusAfterChange(request.Name, waits: !parsed.GetValue(noWait), cancellationToken);
+            if (request.RootPassword.Length > 0 || store.Settings.Clients?.CommonNames is [not "*", ..])
+            {
+                await session.WarnIfOpen(cancellationToken);
+            }
+
             if (parsed.GetValue(json))
             {
                 Reports.PrintJson(store);

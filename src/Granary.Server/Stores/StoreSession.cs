@@ -1,5 +1,7 @@
 using System.CommandLine;
 using Granary.Client;
+using Granary.Client.Connections;
+using Granary.Protos;
 using Granary.Protos.Admin;
 using Granary.Server.Commands;
 using Granary.Settings;
@@ -73,6 +75,21 @@ internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints) : I
             return true;
         },
         isRepeatable);
+
+    public async Task WarnIfOpen(CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (!(await _servers[_current].Calls.Invoke(UnaryMethods.AuthStatus, new AuthStatusRequest(), cancellationToken)).Enabled)
+            {
+                Status.Show("warning", "every client of the default store can change or delete this store: enable authentication there");
+            }
+        }
+        catch (GranaryException)
+        {
+            // The command itself has succeeded.
+        }
+    }
 
     /// <summary>Returns the live store of a name, or else the last deleted one.</summary>
     public async Task<StoreStatus> Find(string name, bool includeDeleted, CancellationToken cancellationToken)

@@ -33,7 +33,9 @@ public sealed class StoreCommandTests : StoreCommandTest
             "store", "create", "a", $"--port={Cluster.PortOf("a")}", "--retry-for=2m", "--root-password-file", password, Endpoints);
         Assert.StartsWith("granary: retrying", await declaring.StandardError.ReadLineAsync(Cancellation), StringComparison.Ordinal);
         await First.StartAgain(Cancellation);
-        Expect(0, "is ready", await Tool.End(declaring, Cancellation));
+        var created = await Tool.End(declaring, Cancellation);
+        Expect(0, "is ready", created);
+        Expect(0, "warning: every client of the default store", created);
         Expect(0, "OK", await Etcdctl("a", "--user root:secret put k v"));
 
         Expect(0, "500 revisions", await Store("set a --auto-compaction-mode revision --auto-compaction-retention 500"));
