@@ -44,6 +44,45 @@ public sealed class StorePlacementTests
         Assert.Throws<EtcdException>(() => Move("s0", "m1", "m1"));
     }
 
+    [Theory]
+    [InlineData(1ul)]
+    [InlineData(2ul)]
+    [InlineData(3ul)]
+    public void A_store_that_shrinks_drops_its_failed_replica(ulong failed)
+    {
+        AddMembers(3);
+        CreateStores(1, replicas: 3);
+        Edit(edit =>
+        {
+            edit.Placement.IsOpen = replica => replica.Host != failed;
+            Resize(edit, edit.Store("s0"), 1);
+        });
+        Assert.NotEqual(failed, _state.Stores[0].Planned().Single().Host);
+    }
+
+    [Fact]
+    public void No_replica_leaves_if_the_others_would_have_no_quorum()
+    {
+        AddMembers(3);
+        CreateStores(1, replicas: 3);
+        _active.Remove(2);
+        Assert.Throws<EtcdException>(() => Move("s0", "m3", "m3"));
+        Assert.Throws<EtcdException>(() => Edit(static edit => edit.Placement.Drain(edit.Member("m3"), mayReduce: true)));
+        Assert.Single(Edit(static edit => edit.Placement.Drain(edit.Member("m2"), mayReduce: true)).Placement.Moves);
+    }
+
+    [Fact]
+    public void The_member_with_the_last_replica_of_a_deleted_store_cannot_be_removed()
+    {
+        AddMembers(3);
+        CreateStores(1, replicas: 3);
+        _state.Stores[0].PurgeAt = 1;
+        _state.RemoveMember(3);
+        Assert.Null(ReconfigurationChecks.OfRemovingHost(_state, _state.Members[0]));
+        _state.RemoveMember(2);
+        Assert.NotNull(ReconfigurationChecks.OfRemovingHost(_state, _state.Members[0]));
+    }
+
     [Fact]
     public void No_sequence_of_requests_releases_the_last_complete_replica()
     {

@@ -138,7 +138,9 @@ internal sealed partial class StoreDirectories(ServerOptions options, ILogger lo
         {
             var state = catalog.State;
             var store = state.Stores.FirstOrDefault(row => row.Id == id);
-            if (store?.ReplicaOn(catalog.Host) is not null)
+
+            // Until a recovery has succeeded, a discarded replica may be the only intact one.
+            if (store?.ReplicaOn(catalog.Host) is not null || store is { IsForced: true })
             {
                 return;
             }

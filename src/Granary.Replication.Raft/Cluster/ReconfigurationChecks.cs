@@ -37,9 +37,18 @@ internal static class ReconfigurationChecks
     public static EtcdError? OfRemovingHost(ClusterState state, MemberRow leaving)
     {
         var count = state.LiveStores().Count(store => store.ReplicaOn(leaving.Id) is not null);
-        return count == 0 ? null : new EtcdError(
-            StatusCode.FailedPrecondition,
-            $"granary: member {leaving.Name} has replicas of named stores ({count}): run `granary store drain {leaving.Name}` first");
+        if (count > 0)
+        {
+            return Refusal($"has replicas of named stores ({count}): run `granary store drain {leaving.Name}` first");
+        }
+
+        // A drain does not move deleted stores.
+        var kept = state.Stores.FirstOrDefault(store => store.ReplicaOn(leaving.Id) is not null && !store.Replicas.Any(Remains));
+        return kept is null ? null : Refusal($"has the last replica of the deleted store {kept.Name}: undelete or purge that first");
+
+        bool Remains(ReplicaRow replica) => replica.ServesClients() && replica.Host != leaving.Id && state.Find(replica.Host) is not null;
+
+        EtcdError Refusal(string reason) => new(StatusCode.FailedPrecondition, $"granary: member {leaving.Name} {reason}");
     }
 
     private static int Quorum(int voters) => (voters / 2) + 1;

@@ -20,6 +20,9 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
     /// <summary>Why members cannot open another replica, as they have reported it.</summary>
     public IReadOnlyDictionary<ulong, string> Shortages { get; set; } = new Dictionary<ulong, string>();
 
+    /// <summary>Whether a replica's host has reported it as open.</summary>
+    public Func<ReplicaRow, bool> IsOpen { get; set; } = static _ => true;
+
     private IEnumerable<MemberRow> Hosts => state.Members.Where(static row => WhyNoHost(row) is null);
 
     public static int ReplicasOn(ClusterState state, ulong host) => state.LiveStores().Count(store => store.PlannedOn(host) is not null);
@@ -76,8 +79,9 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
     /// <summary>Replaces a lost or damaged replica with a new one on its host. Returns false if the store cannot spare it.</summary>
     public bool TryRebuild(StoreRow store, ReplicaRow replica)
     {
-        var others = store.Replicas.Count(other => other.Id != replica.Id && other.ServesClients());
-        if (replica.Phase != ReplicaPhase.Joining && (replica.Phase != ReplicaPhase.Serving || others < MinOthersForRebuild))
+        var others = store.Replicas.Where(other => other.Id != replica.Id && other.ServesClients()).ToList();
+        var canBeSpared = replica.Phase == ReplicaPhase.Serving && others.Count >= MinOthersForRebuild && HaveQuorum(others);
+        if (replica.Phase != ReplicaPhase.Joining && !canBeSpared)
         {
             return false;
         }
@@ -104,6 +108,10 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
             }
 
             Plan(store, member.Id, target?.Id ?? 0);
+            if (target is null)
+            {
+                RequireQuorum(store);
+            }
         }
     }
 
@@ -113,8 +121,9 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
         while (store.Planned().Count() > store.WantedReplicas)
         {
             var surplus = store.Planned()
-                .MaxBy(replica => (replica.Phase == ReplicaPhase.Joining, !active.Contains(replica.Host), ReplicasOn(state, replica.Host)));
+                .MaxBy(replica => (replica.Phase == ReplicaPhase.Joining, !IsHealthy(replica), ReplicasOn(state, replica.Host)));
             Plan(store, surplus!.Host, to: 0);
+            RequireQuorum(store);
         }
 
         while (store.Planned().Count() < store.WantedReplicas && TargetFor(store) is { } target)
@@ -185,6 +194,22 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
         : Shortages.GetValueOrDefault(row.Id);
 
     private string? WhyNoTarget(MemberRow row) => WhyNoHost(row) ?? WhyFull(row) ?? (active.Contains(row.Id) ? null : "is down");
+
+    // A joining replica counts, because no other leaves before it serves.
+    private bool IsHealthy(ReplicaRow replica) =>
+        active.Contains(replica.Host) && (replica.Phase == ReplicaPhase.Joining || IsOpen(replica));
+
+    private bool HaveQuorum(List<ReplicaRow> replicas) => replicas.Count(IsHealthy) > replicas.Count / 2;
+
+    // A leaving replica closes its connections immediately, but the leader would never remove it.
+    private void RequireQuorum(StoreRow store)
+    {
+        if (!HaveQuorum([.. store.Planned()]))
+        {
+            throw CatalogErrors.Refused(
+                $"the remaining replicas of {store.Name} would have no quorum: `granary store list {store.Name}` shows which have failed");
+        }
+    }
 
     private int LeadersOn(ulong host) => state.LiveStores().Count(store => store.LeaderHost == host);
 

@@ -44,7 +44,9 @@ public sealed class StoreRecoveryTests : StoreTest
         await AssertFails(Admin.StoreRecoverAsync(recover, Call), StatusCode.FailedPrecondition, "has a quorum");
 
         await Task.WhenAll(lost.Select(static member => member.Kill(Cancellation)));
-        await Stores.Await("a", static store => store.State == StoreStatus.Types.State.Unavailable, Cancellation);
+        await survivor.Stop(Cancellation);
+        await survivor.StartAgain(Cancellation);
+        await Stores.Await("a", static store => store is { State: StoreStatus.Types.State.Unavailable, Revision: > 1 }, Cancellation);
         await Admin.StoreRecoverAsync(recover, Call);
         await Stores.AwaitReady("a", Cancellation);
         await Write("a", survivor, "later", "kept");

@@ -17,9 +17,6 @@ internal sealed class ClusterSurvey(ClusterState state, Dictionary<ulong, HostRe
 
     public ClusterState State => state;
 
-    public Dictionary<ulong, string> Shortages => reports.Where(static host => host.Value.Shortage.Length > 0)
-        .ToDictionary(static host => host.Key, static host => host.Value.Shortage);
-
     private IEnumerable<MemberRow> Hosts => state.Members.Where(static row => !row.IsWitness).OrderBy(NameOf, StringComparer.Ordinal);
 
     /// <param name="port">A port that the members should try; 0 for none.</param>
@@ -39,6 +36,13 @@ internal sealed class ClusterSurvey(ClusterState state, Dictionary<ulong, HostRe
     public static string NameOf(ClusterState state, ulong id) => id == 0 ? "" : NameOf(state.Find(id) ?? new MemberRow { Id = id });
 
     public ReplicaReport? ReportOf(ReplicaRow replica) => _replicas[replica.Id].FirstOrDefault();
+
+    public void ApplyTo(StorePlacement placement)
+    {
+        placement.IsOpen = replica => ReportOf(replica) is { IsOpen: true };
+        placement.Shortages = reports.Where(static host => host.Value.Shortage.Length > 0)
+            .ToDictionary(static host => host.Key, static host => host.Value.Shortage);
+    }
 
     public IEnumerable<string> ErrorsOfPort(int port) =>
         from host in Hosts

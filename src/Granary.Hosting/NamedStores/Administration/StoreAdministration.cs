@@ -75,7 +75,7 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
                 survey.RequireFree(store.Port);
             }
 
-            edit.Placement.Shortages = survey.Shortages;
+            survey.ApplyTo(edit.Placement);
             if (store.WantedReplicas != before.WantedReplicas && !edit.Placement.Resize(store))
             {
                 throw CatalogErrors.Refused($"too few members can take {store.WantedReplicas} replicas{edit.Placement.Obstacles(store)}");
@@ -94,7 +94,7 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
         {
             id ??= (request.Purge ? edit.State.Stores : edit.State.LiveStores())
                 .Where(store => store.Name == request.Name && (request.Id == 0 || store.Id == request.Id))
-                .MinBy(static store => store.PurgeAt)?.Id ?? throw CatalogErrors.NoStore(request.Name);
+                .MaxBy(static store => (!store.IsDeleted(), store.PurgeAt))?.Id ?? throw CatalogErrors.NoStore(request.Name);
             edit.State.FindStore(id.Value)?.PurgeAt = purgeAt;
             edit.Purge(store => request.Purge && store.Id == id);
         }
@@ -131,7 +131,7 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
 
     public async Task<StoreRecoverResponse> Recover(StoreRecoverRequest request, CancellationToken cancellationToken)
     {
-        var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
+        var survey = await SurveyAllRunningHosts(request.Name, cancellationToken);
         await Catalog.Change(Edit, cancellationToken);
         return new StoreRecoverResponse();
 
@@ -139,16 +139,38 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
         {
             var store = edit.Store(request.Name);
             var member = edit.Member(request.Member);
-            var running = store.Replicas.Where(replica => survey.ReportOf(replica) is { Error.Length: 0 }).ToList();
+            var running = store.Replicas.Where(replica => survey.ReportOf(replica) is { Error.Length: 0 } or { Revision: > 0 }).ToList();
             var voters = running.Count(StoreRows.ServesClients);
             if (!store.IsForced && (running.Exists(replica => survey.ReportOf(replica)!.IsLeader) || voters > store.Replicas.Count / 2))
             {
                 throw CatalogErrors.Refused($"the store {store.Name} has a quorum: replace its lost replicas with `granary store move`");
             }
 
-            if (!running.Exists(replica => replica.Host == member.Id) || !store.TryForce(member.Id))
+            if (!running.Exists(replica => replica.Host == member.Id && survey.ReportOf(replica)!.Revision > 0) || !store.TryForce(member.Id))
             {
                 throw CatalogErrors.Refused($"member {member.Name} runs no complete replica of {store.Name}: choose another");
+            }
+        }
+    }
+
+    // A member that is starting or busy must not count as lost.
+    private async Task<ClusterSurvey> SurveyAllRunningHosts(string store, CancellationToken cancellationToken)
+    {
+        for (var start = Stopwatch.GetTimestamp(); ; await Task.Delay(PollInterval, cancellationToken))
+        {
+            var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
+            var active = (await Catalog.Read()).Active;
+            var silent = survey.State.FindStore(store)?.Replicas
+                .FirstOrDefault(replica => replica.ServesClients() && active.Contains(replica.Host) && survey.ReportOf(replica) is null);
+            if (silent is null)
+            {
+                return survey;
+            }
+
+            if (Stopwatch.GetElapsedTime(start) > environment.Options.Times.RequestTimeout)
+            {
+                var member = ClusterSurvey.NameOf(survey.State, silent.Host);
+                throw CatalogErrors.Refused($"member {member} is running, but has not reported its replica: try again, or stop it");
             }
         }
     }
@@ -180,7 +202,7 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
 
         void Edit(CatalogEdit edit)
         {
-            edit.Placement.Shortages = survey.Shortages;
+            survey.ApplyTo(edit.Placement);
             plan(edit);
 
             // After an unknown outcome, the plan may find its own moves.

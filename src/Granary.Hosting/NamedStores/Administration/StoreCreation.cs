@@ -109,7 +109,7 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
         // A concurrent request may have taken the port that was tried.
         var row = _row.Clone();
         row.Port = ChoosesPort ? FreePort(edit.State) : row.Port;
-        edit.Placement.Shortages = survey.Shortages;
+        survey.ApplyTo(edit.Placement);
         edit.Create(row, isCountExact: _settings.HasReplicas);
     }
 

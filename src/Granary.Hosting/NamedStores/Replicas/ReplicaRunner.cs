@@ -126,7 +126,9 @@ internal sealed partial class ReplicaRunner : IReplicaHost
     public ReplicaReport Report()
     {
         var storage = Storage;
-        var state = storage?.Replica.State;
+
+        // Without a quorum, a replica has its data open but does not serve.
+        var state = _open?.Storage?.Replica.State;
         return new ReplicaReport
         {
             Id = ReplicaId,
