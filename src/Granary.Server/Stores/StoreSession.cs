@@ -82,7 +82,7 @@ internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints) : I
         {
             if (!(await _servers[_current].Calls.Invoke(UnaryMethods.AuthStatus, new AuthStatusRequest(), cancellationToken)).Enabled)
             {
-                Status.Show("warning", "every client of the default store can change or delete this store: enable authentication there");
+                Reports.Warn(["every client of the default store can change or delete this store: enable authentication there"]);
             }
         }
         catch (GranaryException)

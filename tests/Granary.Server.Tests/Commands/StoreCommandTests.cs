@@ -35,7 +35,7 @@ public sealed class StoreCommandTests : StoreCommandTest
         await First.StartAgain(Cancellation);
         var created = await Tool.End(declaring, Cancellation);
         Expect(0, "is ready", created);
-        Expect(0, "warning: every client of the default store", created);
+        Expect(0, "every client of the default store", created);
         Expect(0, "OK", await Etcdctl("a", "--user root:secret put k v"));
 
         Expect(0, "500 revisions", await Store("set a --auto-compaction-mode revision --auto-compaction-retention 500"));
