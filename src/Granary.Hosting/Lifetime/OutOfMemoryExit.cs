@@ -22,7 +22,15 @@ internal sealed class OutOfMemoryExit : IDisposable
         var line = Encoding.UTF8.GetBytes(ProcessLimits.FatalLine($"exiting: {MemoryExhaustion.Reason}", format == LogFormat.Json));
         _thread = new Thread(() => Run(line, delay)) { IsBackground = true, Name = "Out of memory" };
         _thread.Start();
-        _exhaustion = new MemoryExhaustion(() => _changed.Set());
+        _exhaustion = new MemoryExhaustion(() =>
+        {
+            _changed.Set();
+            if (delay == TimeSpan.Zero)
+            {
+                // The exception must not propagate: if nothing catches it, the runtime aborts before the other thread has run.
+                _thread.Join();
+            }
+        });
     }
 
     public void Dispose()

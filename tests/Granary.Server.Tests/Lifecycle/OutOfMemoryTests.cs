@@ -28,7 +28,8 @@ public sealed class OutOfMemoryTests
             }
         });
 
-        Assert.Equal(ServerFailedException.ExitCode, await server.Ended("its heap was exhausted", Cancellation));
+        var exitCode = await server.Ended("its heap was exhausted", Cancellation);
+        Assert.True(exitCode == ServerFailedException.ExitCode, $"The exit code is {exitCode}.\n{server.Log}");
         var line = server.Log.Split('\n').First(static line => line.Contains("exiting: out of memory", StringComparison.Ordinal));
         Assert.Contains("limit of 128 MiB", JsonElement.Parse(line).GetProperty("Message").GetString(), StringComparison.Ordinal);
     }
