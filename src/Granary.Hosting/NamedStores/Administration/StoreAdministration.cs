@@ -146,7 +146,8 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
                 throw CatalogErrors.Refused($"the store {store.Name} has a quorum: replace its lost replicas with `granary store move`");
             }
 
-            if (!running.Exists(replica => replica.Host == member.Id && survey.ReportOf(replica)!.Revision > 0) || !store.TryForce(member.Id))
+            var hasData = running.Exists(replica => replica.Host == member.Id && survey.ReportOf(replica)!.Revision > 0);
+            if (!hasData || !store.TryForce(member.Id))
             {
                 throw CatalogErrors.Refused($"member {member.Name} runs no complete replica of {store.Name}: choose another");
             }
