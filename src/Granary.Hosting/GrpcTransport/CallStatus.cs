@@ -12,6 +12,9 @@ internal static class CallStatus
     public const string ContentType = "application/grpc";
     public const string Ok = "0";
 
+    public static bool IsGrpc(HttpContext http) =>
+        http.Request.ContentType?.StartsWith(ContentType, StringComparison.OrdinalIgnoreCase) is true;
+
     /// <summary>The collection that holds the status: the headers of a trailers-only response, otherwise the trailers.</summary>
     public static IHeaderDictionary FieldsOf(HttpContext context)
     {

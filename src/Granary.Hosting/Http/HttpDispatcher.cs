@@ -78,7 +78,7 @@ internal sealed partial class HttpDispatcher
     private Task Send(HttpContext context)
     {
         var purpose = context.Features.Get<ListenerFeature>()?.Purpose ?? ListenerPurpose.All;
-        var isGrpc = context.Request.ContentType?.StartsWith(CallStatus.ContentType, StringComparison.OrdinalIgnoreCase) is true;
+        var isGrpc = CallStatus.IsGrpc(context);
         // A browser can also send gRPC, although it cannot read the response.
         return isGrpc && purpose.HasFlag(ListenerPurpose.Grpc) && !_access.IsCrossOrigin(context.Request) ? _grpc(context) : ServeHttp(context, purpose);
     }

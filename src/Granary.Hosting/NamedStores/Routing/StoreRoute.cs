@@ -8,14 +8,11 @@ namespace Granary.Hosting.NamedStores.Routing;
 /// <summary>A connection feature with the handler of its requests. A connection without it belongs to the default store.</summary>
 internal sealed record StoreRoute(RequestDelegate Serve)
 {
-    public static bool IsGrpc(HttpContext http) =>
-        http.Request.ContentType?.StartsWith(CallStatus.ContentType, StringComparison.OrdinalIgnoreCase) is true;
-
     /// <summary>Responds with an error and then closes the connection, so that the client's next one is routed again.</summary>
     public static StoreRoute Refusing(StatusCode code, string reason) => new(http =>
     {
         http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
-        if (!IsGrpc(http))
+        if (!CallStatus.IsGrpc(http))
         {
             return GatewayErrors.Write(http.Response, code, $"granary: {reason}");
         }

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using Granary.Backup.Histories;
+using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Listening;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
@@ -104,7 +105,7 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
 
     // A browser uses one HTTP/2 connection for all names that its certificate covers. After status 421, it opens another.
     private bool IsMisdirected(HttpContext http) =>
-        !StoreRoute.IsGrpc(http) && HttpProtocol.IsHttp2(http.Request.Protocol)
+        !CallStatus.IsGrpc(http) && HttpProtocol.IsHttp2(http.Request.Protocol)
         && ServerNameOf(http.Features) is { Length: > 0 } name && StoreNamedBy(name) != StoreNamedBy(http.Request.Host.Host);
 
     // The other members' patterns count too, so that a member with a forgotten flag does not send a tenant to the default store.
