@@ -92,10 +92,11 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         store.AllowedClients.Count == 0 || store.AllowedClients.Contains(StoreRowSettings.AnyClient)
         || (client.HasCommonName && store.AllowedClients.Contains(client.CommonName));
 
-    private static Task Refuse(ConnectionContext connection, ConnectionDelegate next, StatusCode code, string reason)
+    private static async Task Refuse(ConnectionContext connection, ConnectionDelegate next, StatusCode code, string reason)
     {
         connection.Features.Set(StoreRoute.Refusing(code, reason));
-        return next(connection);
+        await next(connection);
+        await LingeringClose.Wait(connection);
     }
 
     // Empty unless the name selects the connection's store.
