@@ -14,6 +14,9 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
     // The number of writes that must be acknowledged between two steps.
     private const int WritesBetween = 30;
 
+    // The journal lists this many of the slowest calls, which shows how close a scenario came to the bound.
+    private const int ReportedCalls = 20;
+
     public Journal Journal { get; } = new();
 
     public HashSet<RarePath> Reached { get; } = [];
@@ -180,8 +183,12 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         Reached.UnionWith(injector.Overlaps > 0 ? [RarePath.OverlappingFaults] : []);
         outages.Outages.OrderBy(static outage => outage.Start).ToList().ForEach(outage => Journal.Record($"{outage}"));
         var calls = histories.SelectMany(static history => history.Calls).ToList();
+        var slowest = calls.OrderByDescending(static call => call.Finished - call.Start).Take(ReportedCalls).ToList();
+        slowest.ForEach(call => Journal.Record($"slow: {call.Operation} at {call.Member}, {call.Start} to {call.Finished} {call.Failure}"));
+        var longest = slowest.Select(static call => call.Finished - call.Start).FirstOrDefault();
         var errors = calls.Select(static call => call.Failure).OfType<Failure>().CountBy(static failure => failure.Kind);
         Statistics = $"{Journal.Now.TotalSeconds:F0} s, {injector.Count} faults, {calls.Count} calls, " +
+            $"the longest {longest.TotalSeconds:F1} s, " +
             (injector.Moves is { } moves ? $"{moves.Interruptions} kills during moves, " : "") +
             $"{histories.Sum(static history => history.Log.Count)} events; " +
             $"errors: {string.Join(", ", errors.Select(static kind => $"{kind.Value} {kind.Key}"))}; " +

@@ -121,7 +121,7 @@ internal sealed class LeaderResponses(
 
     private bool IsLost(Leader leader, WriteAttempt write, TimeSpan waited) =>
         (write.Origin is { } origin && replica.InFlight.OutcomeOf(origin, out _) == WriteOutcome.Applied)
-        || (waited >= write.MinWait && connection.MayHaveLost(leader, waited));
+        || (waited >= write.Wait && connection.MayHaveLost(leader, waited));
 
     // Waits until the next check is due.
     private async ValueTask<bool> Completes(Task call, CancellationToken over)
@@ -132,5 +132,11 @@ internal sealed class LeaderResponses(
 
     /// <param name="Origin">Identifies the attempt in the log; null below cluster version 3.</param>
     /// <param name="MinWait">How long it may take before it counts as lost although it is not in the log.</param>
-    public readonly record struct WriteAttempt(WriteOrigin? Origin, TimeSpan MinWait);
+    /// <param name="Overdue">The write's last attempt that counted as lost. If it has a response after all, the leader is slow.</param>
+    public readonly record struct WriteAttempt(WriteOrigin? Origin, TimeSpan MinWait, Task? Overdue)
+    {
+        private const int SlowLeaderFactor = 4;
+
+        public TimeSpan Wait => Overdue is { IsCompleted: true } ? SlowLeaderFactor * MinWait : MinWait;
+    }
 }

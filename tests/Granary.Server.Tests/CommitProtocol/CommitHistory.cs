@@ -53,10 +53,9 @@ internal sealed class CommitHistory
     {
         var scheduler = new Scheduler(seed, trace);
         var history = new CommitHistory(scheduler, coverage);
-        var outer = SynchronizationContext.Current;
-        SynchronizationContext.SetSynchronizationContext(scheduler);
         try
         {
+            using var context = scheduler.Install();
             history.RunWithFaults();
             history.Recover();
             history.CheckAtRest();
@@ -67,15 +66,14 @@ internal sealed class CommitHistory
         }
         finally
         {
-            SynchronizationContext.SetSynchronizationContext(outer);
             history._members.ForEach(static member => member.Dispose());
         }
 
         return scheduler.Violation;
     }
 
-    // Only the timeout and the clock matter to writes.
-    private static ApiOptions OptionsWith(TimeProvider time) => new()
+    /// <summary>Only the timeout and the clock matter to writes.</summary>
+    public static ApiOptions OptionsWith(TimeProvider time) => new()
     {
         WriteTimeout = Timeout,
         Time = time,

@@ -32,6 +32,14 @@ internal sealed class Scheduler(int seed, List<string>? trace) : Synchronization
 
     public void Fail(string violation) => Violation ??= violation;
 
+    /// <summary>Makes this the calling thread's synchronization context, until the result is disposed of.</summary>
+    public IDisposable Install()
+    {
+        var installation = new Installation(Current);
+        SetSynchronizationContext(this);
+        return installation;
+    }
+
     public void Heal() => HealedAt = Now;
 
     /// <summary>Returns a number from 0 to <paramref name="count"/> - 1.</summary>
@@ -79,5 +87,10 @@ internal sealed class Scheduler(int seed, List<string>? trace) : Synchronization
         {
             Fail($"Work has left the history's thread, so the seed no longer decides the order:\n{Environment.StackTrace}");
         }
+    }
+
+    private sealed class Installation(SynchronizationContext? outer) : IDisposable
+    {
+        public void Dispose() => SetSynchronizationContext(outer);
     }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Replication;
 using Granary.Grains.Tracing;
@@ -12,7 +13,8 @@ namespace Granary.Api.Routing.Writes;
 /// <summary>Sends a write to the leader until it has taken effect once, also across leader changes and lost messages.</summary>
 /// <remarks>
 /// Each attempt has its own origin. The next attempt starts only when this member's replica shows that the previous one can never be
-/// applied. <see cref="WritesInFlight"/> explains how.
+/// applied. <see cref="WritesInFlight"/> explains how. Until then its response still counts, which is the only outcome of a write that
+/// changes nothing.
 /// </remarks>
 /// <param name="fence">Asks a leader never to append the caller's origin. Returns an index after any record with that origin.</param>
 internal sealed class ExactlyOnceWrites(
@@ -46,30 +48,42 @@ internal sealed class ExactlyOnceWrites(
     {
         var minWait = responses.CheckInterval;
         var firstFailure = default(FirstFailure);
+        Task? overdue = null;
         while (true)
         {
             var leader = await leadership.WaitForLeader(cancellationToken);
             var sentAt = _time.GetTimestamp();
             var origin = leadership.LogsOrigins ? replica.InFlight.Begin(leader.Term) : null;
+            Task<T>? call = null;
             try
             {
-                return (await Send(leader, caller, origin, write, minWait), leader);
+                // Without an origin there is no second attempt, so a lost write fails after the whole timeout.
+                var attempt = new LeaderResponses.WriteAttempt(origin, origin is null ? _timeout : minWait, overdue);
+                var over = origin is null ? leader.TermEnded : connection.TokenOf(leader);
+                call = Send(leader, caller, origin, write).AsTask();
+                return (await responses.Wait(leader, new ValueTask<T>(call), attempt, over), leader);
             }
             catch (EtcdException exception) when (origin is not null && LeaderResponses.MayBeLeaderChange(exception, leader))
             {
                 var waited = _time.GetElapsedTime(sentAt);
-                if (waited >= minWait && connection.MayHaveLost(leader, minWait) && leadership.IsLeaderAlive)
+                if (waited >= minWait && connection.MayHaveLost(leader, minWait))
                 {
                     // The write may only be slow, so its next attempt gets more time.
                     minWait *= WaitGrowth;
-                    firstFailure = default;
+                    overdue = call;
+                    firstFailure = leadership.IsLeaderAlive ? default : firstFailure;
                 }
 
                 // Retries within a term share one timeout. A call that has used it up gets only the time for an election.
                 var timeout = waited < _timeout ? _timeout - firstFailure.Elapsed(leader, _time) : _timeout / 4;
-                if (await FindInLog(leader, origin, timeout, cancellationToken) is { } applied)
+                if (await FindInLog(leader, origin, call, timeout, cancellationToken) is { } applied)
                 {
                     return (await WriteResponses.Rebuild(write, applied, cancellationToken), leader);
+                }
+
+                if (HasOutcome(call, leader))
+                {
+                    return (await call, leader);
                 }
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsLocal)
@@ -92,7 +106,12 @@ internal sealed class ExactlyOnceWrites(
         }
     }
 
-    private ValueTask<T> Send<T>(Leader leader, Caller caller, WriteOrigin? origin, ILeaderWrite<T> write, TimeSpan minWait)
+    // Whether the leader has responded with the write's result, or has rejected it for good.
+    private static bool HasOutcome([NotNullWhen(true)] Task? call, Leader leader) =>
+        call is { IsCompletedSuccessfully: true }
+        || (call?.Exception?.InnerException is EtcdException rejection && !LeaderResponses.MayBeLeaderChange(rejection, leader));
+
+    private static ValueTask<T> Send<T>(Leader leader, Caller caller, WriteOrigin? origin, ILeaderWrite<T> write)
     {
         // The tag ends with the request context of the calling method.
         if (leader.IsLocal)
@@ -104,25 +123,18 @@ internal sealed class ExactlyOnceWrites(
             ForwardedWrites.Tag(origin);
         }
 
-        if (origin is null)
-        {
-            // Without an origin there is no second attempt, so a lost write fails after the whole timeout.
-            var onlyAttempt = new LeaderResponses.WriteAttempt(Origin: null, _timeout);
-            return responses.Wait(leader, write.Send(leader, caller), onlyAttempt, leader.TermEnded);
-        }
-
-        var over = connection.TokenOf(leader);
-        var call = write.Send(leader, caller with { Origin = origin });
-        return responses.Wait(leader, call, new LeaderResponses.WriteAttempt(origin, minWait), over);
+        return write.Send(leader, origin is null ? caller : caller with { Origin = origin });
     }
 
-    // Returns null if the write must be sent again: its term has ended without it, or its leader has fenced it before it was appended.
-    private async Task<AppliedWrite?> FindInLog(Leader sentTo, WriteOrigin origin, TimeSpan timeout, CancellationToken cancellationToken)
+    // Returns null if the response has arrived after all, or if the write must be sent again: its term has ended without it, or its leader
+    // has fenced it before it was appended.
+    private async Task<AppliedWrite?> FindInLog(
+        Leader sentTo, WriteOrigin origin, Task? call, TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var span = GrainTrace.StartWait("wait for outcome");
         var start = _time.GetTimestamp();
         Task<long>? fenceIndex = null;
-        while (true)
+        while (!HasOutcome(call, sentTo))
         {
             var leader = leadership.Leader;
 
@@ -152,6 +164,8 @@ internal sealed class ExactlyOnceWrites(
 
             await responses.Pause(leader, cancellationToken);
         }
+
+        return null;
     }
 
     /// <summary>When a write first failed in the term of its latest attempt.</summary>
