@@ -132,7 +132,7 @@ internal sealed class LeaderResponses(
 
     /// <param name="Origin">Identifies the attempt in the log; null below cluster version 3.</param>
     /// <param name="MinWait">How long it may take before it counts as lost although it is not in the log.</param>
-    /// <param name="Overdue">The write's last attempt that counted as lost. If it has a response after all, the leader is slow.</param>
+    /// <param name="Overdue">Completes when an earlier attempt that counted as lost receives a late response.</param>
     public readonly record struct WriteAttempt(WriteOrigin? Origin, TimeSpan MinWait, Task? Overdue)
     {
         private const int SlowLeaderFactor = 4;

@@ -37,6 +37,13 @@ public sealed class SlowLeaderTests
         Assert.Equal(2, _attempts);
     }
 
+    [Fact]
+    public async Task A_response_that_arrives_several_attempts_later_also_shows_a_slow_leader()
+    {
+        Assert.Equal(Response, await Write(fenceLatency: TimeSpan.Zero));
+        Assert.Equal(3, _attempts);
+    }
+
     // Runs one write at a follower to its end, in virtual time.
     private Task<long> Write(TimeSpan fenceLatency, EtcdError? error = null)
     {

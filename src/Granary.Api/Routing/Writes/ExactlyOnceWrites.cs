@@ -70,7 +70,7 @@ internal sealed class ExactlyOnceWrites(
                 {
                     // The write may only be slow, so its next attempt gets more time.
                     minWait *= WaitGrowth;
-                    overdue = call;
+                    overdue = overdue is null || call is null ? call : Task.WhenAny(overdue, call);
                     firstFailure = leadership.IsLeaderAlive ? default : firstFailure;
                 }
 
@@ -106,7 +106,7 @@ internal sealed class ExactlyOnceWrites(
         }
     }
 
-    // Whether the leader has responded with the write's result, or has rejected it for good.
+    // Whether the leader has responded with the write's result, or has rejected it definitively.
     private static bool HasOutcome([NotNullWhen(true)] Task? call, Leader leader) =>
         call is { IsCompletedSuccessfully: true }
         || (call?.Exception?.InnerException is EtcdException rejection && !LeaderResponses.MayBeLeaderChange(rejection, leader));
