@@ -82,10 +82,6 @@ internal static partial class Libc
     [LibraryImport(Library, EntryPoint = "malloc_trim")]
     public static partial int TrimHeap(nuint keptBytes);
 
-    // Only for Linux, which passes optional integer arguments like fixed ones.
-    [LibraryImport(Library, EntryPoint = "syscall")]
-    public static partial nint Call(nint number, nint first, nint second, nint third, nint fourth);
-
     public readonly record struct Limit(ulong Current, ulong Highest);
 
     public readonly record struct Time(long Seconds, long Nanoseconds);

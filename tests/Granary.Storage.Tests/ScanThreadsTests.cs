@@ -1,4 +1,7 @@
+using System.Diagnostics;
 using Granary.Storage.Scans;
+using Granary.Storage.Stores;
+using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Tests;
 
@@ -31,26 +34,31 @@ public sealed class ScanThreadsTests
     }
 
     [Fact]
-    public async Task A_long_scan_has_a_long_time_slice_and_the_threads_that_it_starts_do_not()
+    public async Task Only_a_long_scan_yields_while_it_moves_a_cursor()
     {
-        const string Statistics = "/proc/thread-self/sched";
-        var usual = Slice();
-        var hasSlices = usual is not null && Environment.OSVersion.Version >= new Version(6, 12);
-
-        Assert.Equal(hasSlices ? "20000000" : usual, await ScanThreads.Ranges.Run(Slice, Cancellation));
-        Assert.Equal(usual, await ScanThreads.Ranges.Run(SliceOfNewThread, Cancellation));
-
-        static string? Slice() => File.Exists(Statistics)
-            ? File.ReadLines(Statistics).FirstOrDefault(static line => line.StartsWith("se.slice", StringComparison.Ordinal))?.Split()[^1]
-            : null;
-
-        static string? SliceOfNewThread()
+        using var place = new StorePlace(onDisk: true);
+        using var store = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
+        using (var batch = store.CreateBatch())
         {
-            string? slice = null;
-            var thread = new Thread(() => slice = Slice());
-            thread.Start();
-            thread.Join();
-            return slice;
+            Enumerable.Range(0, 100).ToList().ForEach(i => batch.Put(Family.Leases, [(byte)i], "value"u8));
+            store.Write(batch);
+        }
+
+        Assert.True(await ScanThreads.Ranges.Run(Yields, Cancellation));
+        Assert.False(await ScanThreads.Steps.Run(Yields, Cancellation));
+        Assert.False(Yields());
+
+        bool Yields()
+        {
+            var end = ScanQuantum.End;
+            using var snapshot = store.Snapshot();
+            using var cursor = snapshot.ScanOnce(Family.Leases);
+            while (cursor.MoveNext())
+            {
+                SpinWait.SpinUntil(() => Stopwatch.GetTimestamp() > end);
+            }
+
+            return ScanQuantum.End > end;
         }
     }
 

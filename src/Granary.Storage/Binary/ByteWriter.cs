@@ -13,6 +13,13 @@ public sealed class ByteWriter : IBufferWriter<byte>
 
     public ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _length);
 
+    /// <summary>A reader of stored values that copies them into a buffer.</summary>
+    internal static ByteWriter Append(ReadOnlySpan<byte> value, ByteWriter target)
+    {
+        target.Bytes(value);
+        return target;
+    }
+
     public void Clear() => _length = 0;
 
     public void Byte(byte value) => Take(1)[0] = value;

@@ -1,5 +1,3 @@
-using Granary.Platform;
-
 namespace Granary.Storage.Scans;
 
 /// <summary>
@@ -9,7 +7,7 @@ namespace Granary.Storage.Scans;
 /// <remarks>
 /// <para>A scan must not wait for another scan. The queue has no limit of its own: each entry belongs to a caller that awaits it.</para>
 /// <para>
-/// Long scans get long time slices, so that a write preempts them, but keep normal priority. A scan takes locks that writes need, and a
+/// Long scans often yield the CPU (<see cref="ScanQuantum"/>), but keep normal priority. A scan takes locks that writes need, and a
 /// worker of the thread pool would inherit a lower priority if a scan's completion started it.
 /// </para>
 /// </remarks>
@@ -84,12 +82,6 @@ public sealed class ScanThreads : TaskScheduler
 
     private void Work()
     {
-        // Watchers wait for the short steps.
-        if (this != Steps)
-        {
-            ThreadSlices.Lengthen();
-        }
-
         using var scope = new ReadScope(_mode);
         while (TryRunNext())
         {
@@ -116,6 +108,12 @@ public sealed class ScanThreads : TaskScheduler
 
             task = _queue.First.Value;
             _queue.RemoveFirst();
+        }
+
+        // Watchers wait for the short steps.
+        if (this != Steps)
+        {
+            ScanQuantum.Start();
         }
 
         TryExecuteTask(task);

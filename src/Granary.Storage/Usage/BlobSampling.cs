@@ -1,4 +1,5 @@
 using Granary.Mvcc.Keys;
+using Granary.Storage.Binary;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;
 
@@ -34,9 +35,17 @@ internal readonly record struct BlobSampling(int Weight, long Revision)
     public IStoreCursor Scan(IStoreSnapshot snapshot, Family family) =>
         IsExact ? snapshot.ScanOnce(family) : snapshot.ScanWithoutBlobs(family);
 
-    /// <summary>Reads a value that the cursor has left out; empty if it is not in the sample.</summary>
-    public ReadOnlySpan<byte> Read(IStoreSnapshot snapshot, Family family, ReadOnlySpan<byte> key) =>
-        Includes(key) ? snapshot.Read(family, key, 0, static (value, _) => value.ToArray()) : [];
+    /// <summary>Reads a value that the cursor has left out into a buffer; empty if it is not in the sample.</summary>
+    public ReadOnlySpan<byte> Read(IStoreSnapshot snapshot, Family family, ReadOnlySpan<byte> key, ByteWriter buffer)
+    {
+        buffer.Clear();
+        if (Includes(key))
+        {
+            snapshot.Read(family, key, buffer, ByteWriter.Append);
+        }
+
+        return buffer.Written;
+    }
 
     /// <summary>The size for which a current version of the scanned state counts.</summary>
     /// <param name="key">Its key.</param>

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
+using Granary.Storage.Binary;
 using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 using Granary.Storage.Usage;
@@ -205,12 +206,13 @@ public sealed class StoreSizes
 
     private void ScanLive(IStoreSnapshot snapshot, RetainedData retained, CancellationToken cancellationToken)
     {
+        var buffer = new ByteWriter();
         using var cursor = _blobs.Scan(snapshot, Family.Latest);
         while (cursor.MoveOn(cancellationToken))
         {
             cancellationToken.ThrowIfCancellationRequested();
             var hash = KeyComparer.LongHashOf(cursor.Key);
-            var stored = cursor.Value.IsEmpty ? _blobs.Read(snapshot, Family.Latest, cursor.Key) : cursor.Value;
+            var stored = cursor.Value.IsEmpty ? _blobs.Read(snapshot, Family.Latest, cursor.Key, buffer) : cursor.Value;
             var valueBytes = stored.IsEmpty ? BlobSampling.MinValueBytes : KeyValueCodec.ValueLength(LatestEntry.KeyValueOf(stored));
             var bytes = _blobs.Counted(cursor.Key, cursor.Key.Length + valueBytes);
             lock (_gate)
@@ -240,12 +242,13 @@ public sealed class StoreSizes
             }
         }
 
+        var buffer = new ByteWriter();
         using var history = _blobs.Scan(snapshot, Family.History);
         while (history.MoveOn(cancellationToken))
         {
             cancellationToken.ThrowIfCancellationRequested();
             var isBlob = history.Value.IsEmpty;
-            var stored = isBlob ? _blobs.Read(snapshot, Family.History, history.Key) : history.Value;
+            var stored = isBlob ? _blobs.Read(snapshot, Family.History, history.Key, buffer) : history.Value;
             if (!stored.IsEmpty && HistoryEntry.Read(stored) is { KeyValue.IsEmpty: false } entry)
             {
                 AddSuperseded(HistoryKey.Key(history.Key), entry.KeyValue, entry.End, retained, isBlob);

@@ -20,6 +20,7 @@ internal sealed unsafe class BlobReader(RocksStore store, RocksView view, byte[]
     // The values that were read ahead, in key order, as native slices.
     private readonly Queue<(byte[] Key, nint Slice)> _batch = new();
     private RocksCursor? _lookahead;
+    private ByteWriter? _joinedKeys;
     private int _batchKeys = 1;
 
     /// <summary>Returns the value of the cursor's current key.</summary>
@@ -47,16 +48,8 @@ internal sealed unsafe class BlobReader(RocksStore store, RocksView view, byte[]
         _lookahead?.Dispose();
     }
 
-    private bool TryTakeFromCache(ReadOnlySpan<byte> key)
-    {
-        return store.Cache!.TryRead(key, view.UpTo, _current, Copy, out var copy) && copy is not null;
-
-        static ByteWriter Copy(ReadOnlySpan<byte> value, ByteWriter target)
-        {
-            target.Bytes(value);
-            return target;
-        }
-    }
+    private bool TryTakeFromCache(ReadOnlySpan<byte> key) =>
+        store.Cache!.TryRead(key, view.UpTo, _current, ByteWriter.Append, out var copy) && copy is not null;
 
     private bool TryTakeFromBatch(ReadOnlySpan<byte> key)
     {
@@ -102,9 +95,10 @@ internal sealed unsafe class BlobReader(RocksStore store, RocksView view, byte[]
         var lengths = stackalloc nuint[MaxBatchKeys];
         var slices = stackalloc nint[MaxBatchKeys];
         var errors = stackalloc byte*[MaxBatchKeys];
-        var joined = new ByteWriter();
-        keys.ForEach(key => joined.Bytes(key));
-        fixed (byte* first = joined.Written)
+        _joinedKeys ??= new ByteWriter();
+        _joinedKeys.Clear();
+        keys.ForEach(key => _joinedKeys.Bytes(key));
+        fixed (byte* first = _joinedKeys.Written)
         {
             for (var i = 0; i < keys.Count; i++)
             {

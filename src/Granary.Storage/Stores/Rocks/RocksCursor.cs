@@ -14,6 +14,9 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     // For bulk scans.
     private const int ReadaheadBytes = 1 << 20;
 
+    // Reading the clock costs about a tenth of a move.
+    private const int MovesPerQuantumCheck = 16;
+
     // Of RocksDB's enum ReadTier.
     private const int AllTiers = 0;
     private const int CacheTier = 1;
@@ -39,6 +42,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
 
     // The key at which to resume.
     private byte[]? _pausedAt;
+    private uint _moves;
     private bool _started;
     private bool _disposed;
 
@@ -199,6 +203,11 @@ internal sealed unsafe class RocksCursor : IStoreCursor
 
     private CursorMove Move()
     {
+        if (++_moves % MovesPerQuantumCheck == 0)
+        {
+            ScanQuantum.YieldIfOver();
+        }
+
         _blobs?.OnMoved();
         _pausedAt = null;
         if (Native.rocksdb_iter_valid(_iterator) != 0)
