@@ -80,12 +80,11 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
                 await Bootstrap.ForceNewCluster(options, identity, log, logger);
             }
 
-            if (options.Host is null)
-            {
-                port.Open();
-            }
-
-            member = new RaftMember(options, identity, log, port, logger);
+            IPortBinding binding = options.Host is { } host
+                ? new SharedPortBinding(port, identity.Cluster.ClusterId, host)
+                : new OwnPortBinding(port, logger);
+            binding.Open();
+            member = new RaftMember(options, identity, log, port, binding, logger);
         }
         catch
         {

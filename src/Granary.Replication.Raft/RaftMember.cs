@@ -16,12 +16,8 @@ namespace Granary.Replication.Raft;
 /// <summary>The parts of one running member, and their life cycle. They need neither a silo nor a replica, so a witness consists of them alone.</summary>
 internal sealed class RaftMember : IAsyncDisposable
 {
-    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(1);
-
-    // The default store's probes cover the hosts, and the catalog notifies a replica of its removal.
-    private static readonly TimeSpan NamedProbeInterval = TimeSpan.FromSeconds(20);
-
     private readonly ConcurrentDictionary<ulong, LastSeen> _probedBy = new();
+    private readonly IPortBinding _binding;
     private readonly PeerGate _gate;
     private readonly RaftOptions _raft;
     private readonly NetworkTransport _transport;
@@ -34,13 +30,14 @@ internal sealed class RaftMember : IAsyncDisposable
     private RaftNode? _node;
     private volatile string _silo = "";
 
-    /// <summary>Takes an open log and an open port. At its end it closes the log, and for the default store also the port.</summary>
-    public RaftMember(RaftEngineOptions options, Identity identity, RaftLog log, PeerPort port, ILogger logger)
+    /// <summary>Takes an open log and an open binding of the port, and closes both at its end.</summary>
+    public RaftMember(RaftEngineOptions options, Identity identity, RaftLog log, PeerPort port, IPortBinding binding, ILogger logger)
     {
         Options = options;
         Identity = identity;
         Log = log;
         Port = port;
+        _binding = binding;
         _logger = logger;
         View = new ClusterView(log, identity.Cluster);
         Published = new PublishedIndex(log);
@@ -54,14 +51,12 @@ internal sealed class RaftMember : IAsyncDisposable
         };
         Witnesses = new WitnessLogs(options.Times.RequestTimeout, options.Clock, logger);
         _admission = new LogAdmission(log, options);
-
-        // A member that is down is reported once, by the default store.
-        Client = new PeerClient(_gate, options.Times, Witnesses.Record, options.Host is null ? logger : NullLogger.Instance);
+        Client = new PeerClient(_gate, options.Times, Witnesses.Record, binding.ConnectionLogger);
         _transport = new NetworkTransport(Client, Published);
         var states = new ClusterStateServer(_raft, log, View);
         _handover = new LeaderHandover(_raft, log, View, Client, states, logger);
         var alignment = new VoterAlignment(_raft, log, View, states, _handover, logger);
-        RaftLeader = new RaftLeader(_raft, log, View, Published, states, _handover, alignment, NewFeeds) { Host = options.Host };
+        RaftLeader = new RaftLeader(_raft, log, View, Published, states, _handover, alignment, binding, NewFeeds);
         State = new ClusterStateClient(_raft, RaftLeader, Client, View, Contact, Lifetime);
         _sender = new ReplicaSender(Stored);
         _trimmer = new LogTrimmer(options, log, Published, Stored, _sender);
@@ -132,18 +127,9 @@ internal sealed class RaftMember : IAsyncDisposable
         var leader = new LeaderFailureDetector(node, Contact, Client, _gate, Options.Times);
         var maxRequestBytes = MessageLimits.OfRequest(Options.Journal(Options.Directory.Path).MaxRecordBytes);
         var server = new PeerServer(_gate, maxRequestBytes, requests.Handle, leader.OnClosed, _logger);
-        if (Options.Host is null)
-        {
-            Port.Start(server);
-            _background.Add(Lifetime.Run(stopping => leader.ShowReachability(() => Log.Voters.Ids.Contains(Id), stopping)));
-        }
-        else
-        {
-            Port.Named.Add(Identity.Cluster.ClusterId, server, Lifetime.Ended);
-        }
-
         _background.AddRange(
         [
+            _binding.Serve(server, Lifetime, stopping => leader.ShowReachability(() => Log.Voters.Ids.Contains(Id), stopping)),
             Registered = Lifetime.Run(new MemberRegistration(Options, Identity, State, _logger).Run),
             Lifetime.Run(stopping => RaftLeader.Run(node, stopping)),
             Lifetime.Run(_trimmer.Run),
@@ -167,7 +153,7 @@ internal sealed class RaftMember : IAsyncDisposable
 
     /// <summary>Whether another member's probes arrive. Each of its rounds may wait an election timeout for a third member.</summary>
     public bool IsProbedBy(ulong member) =>
-        _probedBy.TryGetValue(member, out var probed) && probed.IsWithin((2 * ProbeInterval) + Options.Times.ElectionTimeout);
+        _probedBy.TryGetValue(member, out var probed) && probed.IsWithin((2 * _binding.ProbeInterval) + Options.Times.ElectionTimeout);
 
     public async ValueTask DisposeAsync()
     {
@@ -185,7 +171,7 @@ internal sealed class RaftMember : IAsyncDisposable
 
         Lifetime.Dispose();
         await (_node?.DisposeAsync() ?? default);
-        await (Options.Host is null ? Port.Close() : Port.Named.Remove(Identity.Cluster.ClusterId));
+        await _binding.Close();
         await Task.WhenAll([.. _background, Fetcher.Fetching]);
         _sender.Dispose();
         Client.Dispose();
@@ -228,7 +214,7 @@ internal sealed class RaftMember : IAsyncDisposable
     // Keeps a connection to each member ready for an election, and lets a removed member find out.
     private async Task Probe(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(Options.Host is null ? ProbeInterval : NamedProbeInterval, CoarseClock.Instance);
+        using var timer = new PeriodicTimer(_binding.ProbeInterval, CoarseClock.Instance);
         do
         {
             await Task.WhenAll(MemberFeeds.Receivers(Id, Log, View.Latest).Select(row => Client.StatusOf(row.Id, stopping)));

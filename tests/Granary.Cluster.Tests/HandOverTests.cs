@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using static Granary.TestSupport.SlowFlushes;
 
 namespace Granary.Cluster.Tests;
 
@@ -6,9 +7,6 @@ namespace Granary.Cluster.Tests;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class HandOverTests : GroupTest
 {
-    // Linux shortens the name of a thread.
-    private const string JournalThread = "granary raft jo";
-
     [Theory]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]

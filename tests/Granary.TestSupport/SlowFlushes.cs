@@ -5,6 +5,9 @@ namespace Granary.TestSupport;
 /// <summary>Delays the flushes of a running server, by strace, until it is disposed.</summary>
 public sealed class SlowFlushes : IAsyncDisposable
 {
+    /// <summary>The name of a Raft journal's thread, as far as Linux keeps it.</summary>
+    public const string JournalThread = "granary raft jo";
+
     private const string Calls = "fsync,fdatasync";
 
     private readonly Process _strace;

@@ -21,6 +21,7 @@ internal sealed class RaftLeader(
     ClusterStateServer states,
     LeaderHandover handover,
     VoterAlignment alignment,
+    IPortBinding port,
     Func<RaftTerm, CancellationToken, MemberFeeds> newFeeds)
 {
     private volatile WonTerm? _won;
@@ -29,14 +30,14 @@ internal sealed class RaftLeader(
     /// <summary>This member's current term; null if it is not the leader.</summary>
     public WonTerm? Won => _won is { Term.TermEnded.IsCancellationRequested: false } won ? won : null;
 
+    /// <summary>The last term that this member has won, even if it is over.</summary>
+    public WonTerm? LastWon => _won;
+
     /// <summary>When the role loop was last able to claim a term.</summary>
     public LastSeen LastReady { get; } = new();
 
     /// <summary>When another voter last reached this one. A follower does so several times per election timeout.</summary>
     public LastSeen LastReached { get; } = new();
-
-    /// <summary>For a named store, reports which voters reach this one, in place of <see cref="LastReached"/>.</summary>
-    public IReplicaHost? Host { get; init; }
 
     public bool IsReady => !_hasStopped && LastReady.IsWithin(options.Times.ElectionTimeout);
 
@@ -81,6 +82,7 @@ internal sealed class RaftLeader(
     /// <param name="successor">The next leader, or 0 for any member that can serve.</param>
     public async Task Release(WonTerm won, ulong successor)
     {
+        won.IsTransferredOnRequest = successor != 0 && !won.PreferredSuccessor.IsCompleted;
         await (successor == 0 ? HandOver(won) : handover.To(won.Term, successor));
         won.Release();
     }
@@ -128,7 +130,7 @@ internal sealed class RaftLeader(
         // Followers of earlier versions call only once a second.
         var timeout = view.Known.Version >= ClusterVersion.WriteOrigins ? options.Times.ElectionTimeout : options.Times.RequestTimeout;
         var voters = log.Voters.Ids;
-        var isReached = Host is { } host ? voters.Any(host.IsReachedBy) : LastReached.IsWithin(timeout);
+        var isReached = port.IsReached(voters, wasCalled: LastReached.IsWithin(timeout));
         return won.Age > timeout && !isReached && voters.Count(id => id != options.MemberId && won.Term.IsActive(id)) > voters.Count / 2;
     }
 }

@@ -1,6 +1,7 @@
 using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Raft.Cluster;
@@ -14,6 +15,9 @@ internal sealed partial class SlowDiskTransfer(
 {
     // The margin keeps members with similar disks from passing leadership back and forth.
     private const int MinRatio = 4;
+
+    public static bool IsMuchFaster(MemberStatus other, TimeSpan ownFlush) =>
+        other.FlushMicroseconds > 0 && other.FlushMicroseconds < ownFlush.TotalMicroseconds / MinRatio;
 
     public async Task Run(CancellationToken stopping)
     {
@@ -38,7 +42,7 @@ internal sealed partial class SlowDiskTransfer(
             .Where(id => id != options.MemberId && view.Known.Find(id) is { IsLeaving: false } && won.Term.IsCaughtUp(id))
             .Select(async id => (Id: id, Status: await client.StatusOf(id, stopping) ?? new())));
         var faster = others
-            .Where(other => other.Status.FlushMicroseconds > 0 && other.Status.FlushMicroseconds < own.TotalMicroseconds / MinRatio)
+            .Where(other => IsMuchFaster(other.Status, own))
             .OrderBy(static other => other.Status.FlushMicroseconds)
             .ToList();
         if (faster.Count > voters.Count / 2 && faster.Find(static other => other.Status.IsReady) is { Id: not 0 } best)

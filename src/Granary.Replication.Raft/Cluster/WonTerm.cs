@@ -28,6 +28,9 @@ internal sealed class WonTerm(RaftTerm term, RaftIndex startIndex, TimeProvider 
 
     public Task<ulong> PreferredSuccessor => _preferred.Task;
 
+    /// <summary>Whether a caller outside the engine has chosen the successor. It is set before the term ends.</summary>
+    public bool IsTransferredOnRequest { get; set; }
+
     public bool IsFree => Volatile.Read(ref _state) == (int)State.Free;
 
     public bool IsReleased => Volatile.Read(ref _state) == (int)State.Released;

@@ -16,12 +16,12 @@ namespace Granary.Replication.Raft.Stores;
 internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
 {
     private readonly RaftMember _member = engine.Member;
+    private readonly LeaderPreference _leader = new(catalog.Host, engine);
 
-    // The last epoch in which this replica was the preferred leader and led. It does not ask again, so that it never undoes a transfer
-    // that an operator or a slow disk has caused.
-    private long? _ledInEpoch;
+    /// <summary>Completes when another step is due although the row has not changed.</summary>
+    public Task Due => _leader.Due;
 
-    /// <summary>Takes the next steps. Returns true if there are none until the row changes.</summary>
+    /// <summary>Takes the next steps. Returns true if there are none until the row changes or <see cref="Due"/> completes.</summary>
     /// <exception cref="EngineUnavailableException">The store or the catalog has no leader.</exception>
     public async Task<bool> Step(StoreRow store, CancellationToken cancellationToken)
     {
@@ -41,7 +41,7 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
             }
         }
 
-        return await AlignLeader(store, cancellationToken) && leaving.Count == 0 && store.IsReady;
+        return await _leader.Step(store, cancellationToken) && leaving.Count == 0 && store.IsReady;
     }
 
     private void MarkServing(CatalogEdit edit)
@@ -95,27 +95,4 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
     private async Task<bool> HasClients(ulong id, CancellationToken cancellationToken) => id == _member.Id
         ? _member.Options.Host!.HasClients
         : await _member.Client.StatusOf(id, cancellationToken) is { HasClients: true };
-
-    private async Task<bool> AlignLeader(StoreRow store, CancellationToken cancellationToken)
-    {
-        var isPreferred = store.LeaderHost == catalog.Host && store.Find(_member.Id) is { Phase: ReplicaPhase.Serving };
-        if (!isPreferred || _ledInEpoch == store.LeaderEpoch)
-        {
-            return true;
-        }
-
-        if (_member.RaftLeader.Won is not null)
-        {
-            _ledInEpoch = store.LeaderEpoch;
-            return true;
-        }
-
-        if (store.IsReady && engine.HasLeader && _member.RaftLeader.IsReady && _member.Contact.Leader is { HasResigned: false } leader)
-        {
-            var request = new PeerRequest { TakeOver = new Empty() };
-            await _member.Client.TryCall(leader.MemberId, request, _member.Options.Times.ElectionTimeout, cancellationToken);
-        }
-
-        return false;
-    }
 }

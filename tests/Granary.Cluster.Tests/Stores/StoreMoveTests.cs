@@ -1,4 +1,3 @@
-using System.Text.RegularExpressions;
 using Granary.Protos.Admin;
 using Grpc.Core;
 
@@ -59,14 +58,9 @@ public sealed class StoreMoveTests : StoreTest
             var source = HostsOf(store)[random.Next(3)];
             var target = Members.Except(HostsOf(store)).Single();
             await Write("a", source, step, step);
-            var reached = new TaskCompletionSource<Server>(TaskCreationOptions.RunContinuationsAsynchronously);
-            foreach (var member in Members)
-            {
-                member.OnLogLine = line => _ = Regex.IsMatch(line, $"store a: .*{step}") && reached.TrySetResult(member);
-            }
-
+            var reached = WhenLogged($"store a: .*{step}");
             var moving = Move("a", source, target);
-            Server[] victims = [.. new[] { await reached.Task.WaitAsync(Generous, Cancellation), Members[random.Next(4)] }.Distinct()];
+            Server[] victims = [.. new[] { await reached.WaitAsync(Generous, Cancellation), Members[random.Next(4)] }.Distinct()];
             await Task.WhenAll(victims.Select(static victim => victim.Kill(Cancellation)));
             await Stores.Group.StartAll(Cancellation);
             await moving;
@@ -93,8 +87,7 @@ public sealed class StoreMoveTests : StoreTest
         var added = await Stores.AddHost(Cancellation);
         Assert.Equal(3, (await Admin.StoreRebalanceAsync(new() { DryRun = true }, Call)).Moves.Count);
         Assert.Equal(3, (await Admin.StoreRebalanceAsync(new(), Call)).Moves.Count);
-        var stores = await Task.WhenAll(names.Select(name => Stores.Await(
-            name, static store => store.State == StoreStatus.Types.State.Ready && store.Leader == store.PreferredLeader, Cancellation)));
+        var stores = await Task.WhenAll(names.Select(AwaitPreferredLeader));
         Assert.Equal(3, stores.DistinctBy(static store => store.Leader).Count());
 
         // The default store loses its quorum, and the named stores keep theirs.

@@ -34,6 +34,34 @@ public sealed class StoreRecoveryTests : StoreTest
     }
 
     [Fact]
+    public async Task A_kill_during_a_creation_leaves_a_complete_store_or_none()
+    {
+        string[] steps = ["staged", "Opened log", "is the leader", "Receiving a snapshot", "is now a voter"];
+        var founder = await Found(3, "--bcrypt-cost=4");
+        await Create("first");
+        foreach (var (index, step) in steps.Index())
+        {
+            var name = $"s{index}";
+            var reached = WhenLogged($"store {name}: .*{step}");
+            var staged = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            using var files = new FileSystemWatcher(Path.Combine(founder.DataDirectory, "stores"), "*.new") { EnableRaisingEvents = true };
+            files.Created += (_, _) => staged.TrySetResult();
+
+            var request = new StoreCreateRequest { Name = name, Settings = new() { Port = Stores.PortOf(name) }, RootPassword = step };
+            using var interrupted = Admin.StoreCreateAsync(request, Call);
+            await (index == 0 ? staged.Task : reached).WaitAsync(Generous, Cancellation);
+            await founder.Kill(Cancellation);
+            await founder.StartAgain(Cancellation);
+
+            var repeated = await Record.ExceptionAsync(async () => await Admin.StoreCreateAsync(request, Call));
+            Assert.True(repeated is RpcException { StatusCode: StatusCode.AlreadyExists } || (repeated, index) is (null, 0), $"{repeated}");
+            Assert.Equal(3, (await Stores.AwaitReady(name, Cancellation)).Replicas.Count);
+            var auth = new Protos.Auth.AuthClient(Stores.Connect(name, Members[2]));
+            Assert.NotEmpty((await auth.AuthenticateAsync(new() { Name = "root", Password = step }, Call)).Token);
+        }
+    }
+
+    [Fact]
     public async Task A_store_without_a_quorum_continues_from_one_replica()
     {
         var survivor = await Found(1);
@@ -47,6 +75,8 @@ public sealed class StoreRecoveryTests : StoreTest
         await survivor.Stop(Cancellation);
         await survivor.StartAgain(Cancellation);
         await Stores.Await("a", static store => store is { State: StoreStatus.Types.State.Unavailable, Revision: > 1 }, Cancellation);
+        var fromLost = new StoreRecoverRequest(recover) { Member = lost[0].MemberName };
+        await AssertFails(Admin.StoreRecoverAsync(fromLost, Call), StatusCode.FailedPrecondition, "runs no complete replica");
         await Admin.StoreRecoverAsync(recover, Call);
         await Stores.AwaitReady("a", Cancellation);
         await Write("a", survivor, "later", "kept");
@@ -114,7 +144,4 @@ public sealed class StoreRecoveryTests : StoreTest
             await Stores.Prepare(member).StartAgain(Cancellation);
         }
     }
-
-    private async Task<ulong> ReplicaId(string store, Server server) =>
-        (await new Maintenance.MaintenanceClient(Stores.Connect(store, server)).StatusAsync(new(), Call)).Header.MemberId;
 }

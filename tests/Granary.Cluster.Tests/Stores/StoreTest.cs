@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Granary.Protos.Admin;
 using Grpc.Core;
 using Grpc.Net.Client;
@@ -51,6 +52,16 @@ public abstract class StoreTest : GroupTest
     protected Task<StoreStatus> Create(string store, Action<StoreCreateRequest>? configure = null) =>
         Stores.Create(store, Cancellation, configure);
 
+    protected Task<StoreStatus> AwaitPreferredLeader(string store) => Stores.Await(
+        store, static status => status.State == StoreStatus.Types.State.Ready && status.Leader == status.PreferredLeader, Cancellation);
+
+    /// <summary>The term in which a write commits.</summary>
+    protected async Task<ulong> TermOf(string store) =>
+        (await new KV.KVClient(Stores.Connect(store, Members[0])).PutAsync(new() { Key = Bytes("term") }, Call)).Header.RaftTerm;
+
+    protected async Task<ulong> ReplicaId(string store, Server server) =>
+        (await new Maintenance.MaintenanceClient(Stores.Connect(store, server)).StatusAsync(new(), Call)).Header.MemberId;
+
     protected List<Server> HostsOf(StoreStatus store) => [.. store.Replicas.Select(replica => Stores.MemberNamed(replica.Member))];
 
     protected Task<long> Write(string store, Server server, string key, string value)
@@ -63,6 +74,18 @@ public abstract class StoreTest : GroupTest
 
     protected Task Move(string store, Server from, Server to) =>
         Retried(async () => await Admin.StoreMoveAsync(new() { Name = store, From = from.MemberName, To = to.MemberName }, Call));
+
+    /// <summary>Returns the first member that logs a matching line from now on.</summary>
+    protected Task<Server> WhenLogged(string pattern)
+    {
+        var logged = new TaskCompletionSource<Server>(TaskCreationOptions.RunContinuationsAsynchronously);
+        foreach (var member in Members)
+        {
+            member.OnLogLine = line => _ = Regex.IsMatch(line, pattern) && logged.TrySetResult(member);
+        }
+
+        return logged.Task;
+    }
 
     protected override void OnGroupsDisposed() => Stores?.Dispose();
 }

@@ -246,9 +246,8 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             }
 
             var isAligned = await TryStep(alignment, cancellationToken);
-            using var woken = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            await Task.WhenAny(changed, failed, Task.Delay(isAligned ? Timeout.InfiniteTimeSpan : Steps.After(steps), woken.Token));
-            await woken.CancelAsync();
+            await Task.WhenAny(changed, failed, isAligned ? alignment.Due : Task.Delay(Steps.After(steps), CancellationToken.None))
+                .WaitAsync(cancellationToken);
             steps = changed.IsCompleted ? 0 : steps;
         }
 
