@@ -113,18 +113,31 @@ public sealed class StoreIsolationTests : StoreTest
     }
 
     [Fact, Trait(Tier.Name, Tier.Full)]
-    public async Task A_flood_of_writes_and_lists_causes_no_election_in_another_store()
+    public async Task A_flood_or_a_cold_list_causes_no_election_in_another_store()
     {
         await Found(3);
         await Create("busy");
         await Create("calm");
-        await Stores.Await("calm", static store => store.Leader == store.PreferredLeader, Cancellation);
-        var calm = new KV.KVClient(Stores.Connect("calm", Members[0]));
-        var term = (await calm.PutAsync(AnyPut, Call)).Header.RaftTerm;
+        await AwaitPreferredLeader("calm");
+        var term = await TermOf("calm");
 
         var clients = Members.Select(member => new KV.KVClient(Stores.Connect("busy", member))).ToList();
         await Task.WhenAll(Enumerable.Range(0, 300).Select(Flood));
-        Assert.Equal(term, (await calm.PutAsync(AnyPut, Call)).Header.RaftTerm);
+        Assert.Equal(term, await TermOf("calm"));
+
+        // The restart empties the members' own caches.
+        await Task.WhenAll(Members.Select(static member => member.Stop(Cancellation)));
+        await Stores.Group.StartAll(Cancellation);
+        await Stores.AwaitReady("busy", Cancellation);
+        await AwaitPreferredLeader("calm");
+        term = await TermOf("calm");
+        Members.ToList().ForEach(PageCache.Evict);
+        var pages = await Task.WhenAll(Enumerable.Range(10, 60).Select(async number => await List(number)));
+        Assert.All(pages, static page => Assert.Equal(500, page.Kvs.Count));
+        Assert.Equal(term, await TermOf("calm"));
+
+        AsyncUnaryCall<RangeResponse> List(int number) =>
+            clients[number % clients.Count].RangeAsync(new() { Key = Bytes($"{number}"), RangeEnd = Bytes("\0"), Limit = 500 }, Call);
 
         async Task Flood(int number)
         {
@@ -135,7 +148,7 @@ public sealed class StoreIsolationTests : StoreTest
                 await busy.PutAsync(new() { Key = Bytes($"{number}/{i}"), Value = value }, Call);
                 if (number < 10)
                 {
-                    await busy.RangeAsync(new() { Key = Bytes($"{number}"), RangeEnd = Bytes("\0"), Limit = 500 }, Call);
+                    await List(number);
                 }
             }
         }

@@ -123,6 +123,25 @@ public sealed class TraceTests
     }
 
     [Fact]
+    public async Task A_request_to_a_named_store_has_the_same_spans_and_names_its_store()
+    {
+        await using var receiver = await Start();
+        string[] flags = ["--enable-distributed-tracing", $"--distributed-tracing-address={receiver.Address}"];
+        await using var group = new RaftGroup(Product.Granary, flags);
+        using var stores = new StoreCluster(group);
+        await stores.Found(1, Cancellation);
+        await stores.Create("a", Cancellation);
+
+        var trace = ActivityTraceId.CreateRandom();
+        var kv = new KV.KVClient(stores.Connect("a", group.Servers[0]));
+        await kv.PutAsync(new PutRequest { Key = Key }, Sampled(trace), cancellationToken: Cancellation);
+        var put = await receiver.Await(trace, Put);
+        Assert.Equal("a", Tag(put, "granary.store"));
+        Assert.Equal(put.SpanId, (await receiver.Await(trace, "write")).ParentSpanId);
+        Assert.Equal((await receiver.Await(trace, "commit")).SpanId, (await receiver.Await(trace, "apply")).ParentSpanId);
+    }
+
+    [Fact]
     public async Task A_commit_links_to_the_requests_of_its_batch()
     {
         // On a running clock, a slow first evaluation would close the batch.

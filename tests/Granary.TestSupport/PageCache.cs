@@ -1,11 +1,10 @@
 using System.Runtime.InteropServices;
-using Granary.TestSupport;
 using Microsoft.Win32.SafeHandles;
 
-namespace Granary.Benchmarks.Load;
+namespace Granary.TestSupport;
 
-/// <summary>Removes the data files of a server that the benchmark has started from Linux's page cache.</summary>
-internal static partial class PageCache
+/// <summary>Removes the data files of a server that this process has started from Linux's page cache.</summary>
+public static partial class PageCache
 {
     // POSIX_FADV_DONTNEED and MADV_PAGEOUT
     private const int NotNeeded = 4;
