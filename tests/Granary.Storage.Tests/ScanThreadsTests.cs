@@ -1,7 +1,5 @@
-using System.Diagnostics;
 using Granary.Storage.Scans;
-using Granary.Storage.Stores;
-using Granary.Storage.Stores.Rocks;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Storage.Tests;
 
@@ -34,31 +32,33 @@ public sealed class ScanThreadsTests
     }
 
     [Fact]
-    public async Task Only_a_long_scan_yields_while_it_moves_a_cursor()
+    public async Task Only_long_scans_have_a_quantum()
     {
-        using var place = new StorePlace(onDisk: true);
-        using var store = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
-        using (var batch = store.CreateBatch())
+        Assert.NotNull(await ScanThreads.Ranges.Run(static () => ScanQuantum.Current, Cancellation));
+        Assert.Null(await ScanThreads.Steps.Run(static () => ScanQuantum.Current, Cancellation));
+    }
+
+    [Fact]
+    public void A_scan_yields_after_each_quantum_unless_the_thread_pool_has_recently_had_a_backlog()
+    {
+        var time = new FakeTimeProvider();
+        var backlog = 0;
+        var quantum = new ScanQuantum(time, () => backlog);
+        quantum.Start();
+        Assert.False(YieldsAfter(0.3));
+        Assert.True(YieldsAfter(0.3));
+        Assert.False(YieldsAfter(0.3));
+
+        backlog = 100;
+        Assert.False(YieldsAfter(1));
+        backlog = 0;
+        Assert.False(YieldsAfter(50));
+        Assert.True(YieldsAfter(1000));
+
+        bool YieldsAfter(double milliseconds)
         {
-            Enumerable.Range(0, 100).ToList().ForEach(i => batch.Put(Family.Leases, [(byte)i], "value"u8));
-            store.Write(batch);
-        }
-
-        Assert.True(await ScanThreads.Ranges.Run(Yields, Cancellation));
-        Assert.False(await ScanThreads.Steps.Run(Yields, Cancellation));
-        Assert.False(Yields());
-
-        bool Yields()
-        {
-            var end = ScanQuantum.End;
-            using var snapshot = store.Snapshot();
-            using var cursor = snapshot.ScanOnce(Family.Leases);
-            while (cursor.MoveNext())
-            {
-                SpinWait.SpinUntil(() => Stopwatch.GetTimestamp() > end);
-            }
-
-            return ScanQuantum.End > end;
+            time.Advance(TimeSpan.FromMilliseconds(milliseconds));
+            return quantum.YieldIfOver();
         }
     }
 

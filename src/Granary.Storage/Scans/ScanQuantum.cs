@@ -1,28 +1,46 @@
-using System.Diagnostics;
-
 namespace Granary.Storage.Scans;
 
-/// <summary>Makes a long scan yield its CPU after each 0.4 ms.</summary>
+/// <summary>Makes a thread that runs long scans yield its CPU after each 0.4 ms, unless requests saturate the server.</summary>
 /// <remarks>
 /// A write wakes several threads in turn. While scans occupy all CPUs, each of them would wait for the scheduler's next tick, which comes
-/// every 4 ms on many kernels.
+/// every 4 ms on many kernels. But a yield forfeits the rest of a time slice, so a busy thread pool would starve scans that yield.
 /// </remarks>
-internal static class ScanQuantum
+/// <param name="backlog">Returns the number of work items that wait for the thread pool.</param>
+internal sealed class ScanQuantum(TimeProvider time, Func<long> backlog)
 {
-    private static readonly long Length = Stopwatch.Frequency / 2500;
+    private const int MaxBacklog = 16;
 
-    /// <summary>When the current thread's quantum ends; 0 if it runs no long scans.</summary>
+    private static readonly TimeSpan Length = TimeSpan.FromMilliseconds(0.4);
+
+    // Requests complete in groups, so even a saturated thread pool has a backlog only now and then.
+    private static readonly TimeSpan SaturationPeriod = TimeSpan.FromMilliseconds(250);
+
+    private long _startedAt;
+    private long? _saturatedAt;
+
+    /// <summary>Null if the current thread runs no long scans.</summary>
     [field: ThreadStatic]
-    internal static long End { get; private set; }
+    public static ScanQuantum? Current { get; set; }
 
-    public static void Start() => End = Stopwatch.GetTimestamp() + Length;
+    public void Start() => _startedAt = time.GetTimestamp();
 
-    public static void YieldIfOver()
+    /// <summary>Returns whether it has yielded.</summary>
+    public bool YieldIfOver()
     {
-        if (End != 0 && Stopwatch.GetTimestamp() >= End)
+        var now = time.GetTimestamp();
+        if (time.GetElapsedTime(_startedAt, now) < Length)
+        {
+            return false;
+        }
+
+        _saturatedAt = backlog() > MaxBacklog ? now : _saturatedAt;
+        var isSaturated = _saturatedAt is { } last && time.GetElapsedTime(last, now) < SaturationPeriod;
+        if (!isSaturated)
         {
             Thread.Yield();
-            Start();
         }
+
+        Start();
+        return !isSaturated;
     }
 }

@@ -82,6 +82,8 @@ public sealed class ScanThreads : TaskScheduler
 
     private void Work()
     {
+        // Watchers wait for the short steps.
+        ScanQuantum.Current = this == Steps ? null : new(TimeProvider.System, static () => ThreadPool.PendingWorkItemCount);
         using var scope = new ReadScope(_mode);
         while (TryRunNext())
         {
@@ -110,12 +112,7 @@ public sealed class ScanThreads : TaskScheduler
             _queue.RemoveFirst();
         }
 
-        // Watchers wait for the short steps.
-        if (this != Steps)
-        {
-            ScanQuantum.Start();
-        }
-
+        ScanQuantum.Current?.Start();
         TryExecuteTask(task);
         return true;
     }

@@ -205,7 +205,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     {
         if (++_moves % MovesPerQuantumCheck == 0)
         {
-            ScanQuantum.YieldIfOver();
+            ScanQuantum.Current?.YieldIfOver();
         }
 
         _blobs?.OnMoved();
