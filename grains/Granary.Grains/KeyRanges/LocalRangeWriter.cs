@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Google.Protobuf;
 using Granary.Grains.KeyRanges.Batches;
+using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
@@ -15,7 +16,7 @@ namespace Granary.Grains.KeyRanges;
 /// </summary>
 internal sealed class LocalRangeWriter(
     IKeyRangeGrain grain, IKeyspaceGrain keyspace, WriteQueue queue, Replica replica, ICommitLog log, ForwardedWrites forwarded,
-    KeyRangeMetrics metrics) : IRangeWriter
+    KeyRangeMetrics metrics, TimeProvider time) : IRangeWriter
 {
     private readonly GrainId _grainId = grain.GetGrainId();
     private volatile Action? _wakeActivation;
@@ -62,6 +63,7 @@ internal sealed class LocalRangeWriter(
         await log.Admit(request, cancellationToken);
         ReplacedVersions.Preload(replica, request);
         using var write = new PendingWrite(request, caller, sizeBytes, _grainId, metrics, cancellationToken, reservation);
+        var queuedAt = time.GetTimestamp();
         metrics.ActiveCalls.Add(1);
         try
         {
@@ -80,6 +82,8 @@ internal sealed class LocalRangeWriter(
         }
         catch (Exception exception) when (PendingWrite.MustRetry(exception))
         {
+            // The evaluation of a bulk deletion does not count as waiting.
+            ReroutedWrites.Tag(write.IsBulkDeletion ? time.GetTimestamp() : queuedAt);
             return (T?)await PassOn(request, caller, reservation, cancellationToken);
         }
         finally

@@ -38,5 +38,6 @@ public sealed class RangeWriters(
         replica,
         log,
         forwarded,
-        metrics);
+        metrics,
+        options.Time);
 }

@@ -57,7 +57,11 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
     /// <summary>Waits as an append does, but keeps the history.</summary>
     public Task Compact(long revision, Caller caller) => WaitWhileStalled();
 
-    public Task Administer(LogRecord record, Caller caller) => throw new NotSupportedException();
+    public Task Administer(LogRecord record, Caller caller)
+    {
+        Array.ForEach(_logs, log => log.Apply(record));
+        return Task.CompletedTask;
+    }
 
     public Task Fence(WriteOrigin origin) => throw new NotSupportedException();
 

@@ -63,7 +63,8 @@ internal sealed class PendingWrite : IDisposable
 
     public ActivityContext Trace => Span?.Context ?? default;
 
-    public bool IsTaken => Volatile.Read(ref _state) == Taken;
+    /// <summary>Whether it has turned out to be too large for a batch.</summary>
+    public bool IsBulkDeletion { get; private set; }
 
     public Task<IMessage> Completion => _completion.Task;
 
@@ -98,6 +99,7 @@ internal sealed class PendingWrite : IDisposable
         }
         catch (BulkDeletionException)
         {
+            IsBulkDeletion = true;
             return false;
         }
         catch (UsagePendingException exception)

@@ -45,7 +45,7 @@ internal sealed class CrossRangeWrites
     public async Task<IMessage?> Execute(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         var start = _options.Time.GetTimestamp();
-        var waitsSince = start;
+        var waitsSince = ReroutedWrites.QueuedAt ?? start;
         for (var reroutes = 0; reroutes < MaxReroutes;)
         {
             using var write = new PendingWrite(request, caller, request.CalculateSize(), _grain, _metrics, cancellationToken, reservation);
@@ -66,7 +66,7 @@ internal sealed class CrossRangeWrites
             catch (RangeMovedException)
             {
                 // The evaluation of a bulk deletion does not count as waiting.
-                waitsSince = write.IsTaken ? _options.Time.GetTimestamp() : waitsSince;
+                waitsSince = write.IsBulkDeletion ? _options.Time.GetTimestamp() : waitsSince;
                 reroutes++;
             }
             catch (UsagePendingException pending)
@@ -109,7 +109,7 @@ internal sealed class CrossRangeWrites
         try
         {
             await using var latch = _newLatch();
-            await latch.Acquire(view => PositionsOf(batch, view));
+            await latch.Acquire(view => PositionsOf(batch, view), () => batch.TrueForAll(static write => write.Completion.IsCompleted));
             batch.RemoveAll(static write => !write.TryTake());
             var committer = CommitterOf(latch);
             while (batch.Count > 0)

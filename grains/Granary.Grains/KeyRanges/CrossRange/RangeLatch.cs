@@ -22,8 +22,9 @@ internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory g
     public IReadOnlyList<RangeId> Ranges => _held;
 
     /// <param name="needed">Returns the positions of the ranges to latch, in a view's map. It is called again when the map has changed.</param>
-    /// <exception cref="RangeMovedException">The latch expired before it had all ranges.</exception>
-    public async Task Acquire(Func<ReplicaView, IEnumerable<int>> needed)
+    /// <param name="isAbandoned">Whether the holder no longer needs the latch. Each further range would block those that it has.</param>
+    /// <exception cref="RangeMovedException">The latch expired or was abandoned before it had all ranges.</exception>
+    public async Task Acquire(Func<ReplicaView, IEnumerable<int>> needed, Func<bool>? isAbandoned = null)
     {
         RangeMap? map = null;
         Queue<int> remaining = [];
@@ -41,6 +42,11 @@ internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory g
             if (!remaining.TryDequeue(out var next))
             {
                 break;
+            }
+
+            if (isAbandoned?.Invoke() is true)
+            {
+                throw new RangeMovedException();
             }
 
             var range = map!.IdAt(next);
