@@ -115,6 +115,7 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         {
             SmallQuotaVoter = scenario.HasStores ? null : small?.Endpoint,
         };
+        workload.Journal.Record($"the longest delivery of an event: {availability.LongestDelivery().TotalSeconds:F1} s");
         workload.Journal.Report(availability.Violations());
         workload.Journal.Report(ExpiryChecker.Violations(history, health, restartsLeases: scenario.Engine == Engine.Embedded));
     }

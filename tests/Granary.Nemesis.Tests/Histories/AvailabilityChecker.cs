@@ -32,6 +32,18 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
         return failed.Concat(late).Concat(closed).Concat(Stalls());
     }
 
+    /// <summary>The longest time from a write's response to its event at a client that reads, also during faults.</summary>
+    public TimeSpan LongestDelivery()
+    {
+        var acknowledged = _writes.ToLookup(static call => call.Answer!.Revision, static call => call.End);
+        var delays =
+            from watcher in history.Watchers.Where(static watcher => !watcher.IsSlow)
+            from response in watcher.Responses.Zip(watcher.Arrivals)
+            from time in acknowledged[response.First[0].Revision]
+            select response.Second - (time > watcher.Opened ? time : watcher.Opened);
+        return delays.DefaultIfEmpty().Max();
+    }
+
     private bool IsLate(Call call) => call.Finished - call.Start > Bounds.Call
         && call.Finished - call.Start - health.PausedTime(call.Member, call.Start, call.Finished) > Bounds.Call;
 

@@ -13,6 +13,9 @@ internal sealed class MemberConnection(string endpoint, string url, Authority? t
 
     public HttpClient Http { get; } = Channels.Http(url, trusted);
 
+    /// <summary>Returns other connections to the same member, which the caller disposes of.</summary>
+    public MemberConnection OpenAnother() => new(endpoint, url, trusted);
+
     public CallInvoker InvokerOf(Protocol protocol) => protocol == Protocol.Json ? new JsonInvoker(Http) : Channel.CreateCallInvoker();
 
     public void Dispose()

@@ -19,6 +19,7 @@ internal sealed class WatchClients(
     private readonly CancellationTokenSource _ending = new();
     private readonly ConcurrentBag<Watcher> _streams = [];
     private readonly List<(Client Client, Task Running)> _clients = [];
+    private MemberConnection? _ofCrowd;
     private volatile bool _isFinishing;
 
     /// <summary>The streams that have ended, which is all of them after <see cref="Stop"/>.</summary>
@@ -44,9 +45,11 @@ internal sealed class WatchClients(
             Add(new Client(i == 0 ? crowded : members[0], caller, Key: null, IsSlow: true));
         }
 
+        // On a shared connection, all other calls would wait while this process reads the crowd's gigabytes.
+        _ofCrowd = crowded.OpenAnother();
         for (var i = 0; i < (scenario.Has(Feature.ManyWatchers) ? ManyWatchers : 0); i++)
         {
-            Add(new Client(crowded, caller, PopularKey, IsSlow: hasSlowReaders && i % 5 != 0));
+            Add(new Client(_ofCrowd, caller, PopularKey, IsSlow: hasSlowReaders && i % 5 != 0));
         }
 
         void Add(Client client) => _clients.Add((client, Task.Run(() => Run(client))));
@@ -94,6 +97,7 @@ internal sealed class WatchClients(
     {
         await Stop().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _ending.Dispose();
+        _ofCrowd?.Dispose();
     }
 
     private async Task Run(Client client)
