@@ -12,20 +12,23 @@ public abstract partial class ReplicaTests
     {
         using var place = new StorePlace(onDisk);
         using var replica = new Replica(place.Open());
-        var history = new History(replica, listedDeletions: 99);
+
+        // Each step reads every key at every revision.
+        var keys = Tier.Count(quick: 40, full: 100);
+        var history = new History(replica, listedDeletions: keys - 1);
         history.Write(new LeaseGrantRequest { ID = 7, TTL = 60 });
-        for (var i = 0; i < 100; i++)
+        for (var i = 0; i < keys; i++)
         {
             history.Write(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i:D2}"), Lease = 7 });
         }
 
         history.Write(new LeaseRevokeRequest { ID = 7 });
         var deleted = history.Model.Revision;
-        for (var left = 100; left >= 0; left--)
+        for (var left = keys; left >= 0; left--)
         {
             Assert.Equal(left, Stored(replica, Family.Latest));
             using var view = replica.View();
-            Assert.Equal(100, view.Events(deleted, deleted).Count());
+            Assert.Equal(keys, view.Events(deleted, deleted).Count());
             history.MustReadAlike([Everything()]);
             CleanUpBulkDeletion(replica, 1);
         }
