@@ -14,7 +14,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     // For bulk scans.
     private const int ReadaheadBytes = 1 << 20;
 
-    // Reading the clock costs about a tenth of a move.
+    // Each check reads the clock, and a move is cheap.
     private const int MovesPerQuantumCheck = 16;
 
     // Of RocksDB's enum ReadTier.
