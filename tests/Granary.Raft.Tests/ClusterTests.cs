@@ -44,6 +44,25 @@ public sealed class ClusterTests
     }
 
     [Fact]
+    public async Task A_third_voter_protects_against_the_loss_of_the_leader_before_its_next_heartbeat()
+    {
+        await using var cluster = new SimulatedCluster(voters: 2, spares: 1)
+        {
+            Times = new() { ElectionTimeout = TimeSpan.FromSeconds(2), HeartbeatInterval = TimeSpan.FromMilliseconds(400) },
+        };
+        await cluster.StartAll();
+        var (leader, _) = await cluster.Write();
+
+        await leader.Term!.AddVoter(3, Cancellation);
+        cluster.Isolate(leader.Id);
+        await cluster.Crash(leader.Id);
+
+        Assert.Contains(cluster.Running, static follower => follower.Log.Voters.Ids.Contains(3UL));
+        await cluster.Write();
+        Assert.Empty(cluster.Checker.Violations);
+    }
+
+    [Fact]
     public async Task The_last_voter_stays_and_a_member_that_is_down_is_not_added()
     {
         await using var cluster = new SimulatedCluster(voters: 1, spares: 1);

@@ -171,6 +171,21 @@ public sealed class RaftTerm
         {
             throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
         }
+
+        await AnnounceCommit(either.Token);
+    }
+
+    // Followers count the old voters until they learn of the commit. If the leader failed before that, they could lack a majority.
+    private async Task AnnounceCommit(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await _cluster.ForceReplicationAsync(cancellationToken);
+        }
+        catch (Exception exception) when (exception is OperationCanceledException || LibraryCluster.IsEndOfTerm(exception))
+        {
+            // The change is committed, and may itself have ended the term.
+        }
     }
 
     // The library's own lease is a timer, which stands still while the process does. This one is measured on a clock, from before the heartbeats were sent.
