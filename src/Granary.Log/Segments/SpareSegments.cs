@@ -23,6 +23,9 @@ internal sealed partial class SpareSegments : IDisposable
     private bool _isWanted;
     private bool _stopping;
 
+    // Whether the log is blocked until a spare is ready. Every flush of that spare then delays a write.
+    private volatile bool _isAwaited;
+
     // Why the last attempt to prepare a spare failed; null if it succeeded, in which case callers may wait for the next spare.
     private Exception? _failure;
 
@@ -77,14 +80,16 @@ internal sealed partial class SpareSegments : IDisposable
     /// <exception cref="LogFullException">The last attempt to prepare one has failed.</exception>
     public SpareSegment Take()
     {
-        Want();
         lock (_changed)
         {
+            Want();
             while (_ready.Count == 0 && _failure is null && !_stopping)
             {
+                _isAwaited = true;
                 Monitor.Wait(_changed);
             }
 
+            _isAwaited = false;
             if (!_ready.TryDequeue(out var spare))
             {
                 throw new LogFullException(_options.Directory, _failure);
@@ -223,7 +228,13 @@ internal sealed partial class SpareSegments : IDisposable
             FillWithZeros(file, bytes);
             file.Flush();
             _files.Rename(unfinished, path);
-            _files.SyncDirectory(_options.Directory);
+
+            // The log syncs the directory when it gives the file a segment's name. Until then, a power loss costs only an empty file.
+            if (!_isAwaited)
+            {
+                _files.SyncDirectory(_options.Directory);
+            }
+
             return new SpareSegment(file, path);
         }
         catch
@@ -244,7 +255,7 @@ internal sealed partial class SpareSegments : IDisposable
         for (var offset = 0L; offset < bytes; offset += zeros.Length)
         {
             ObjectDisposedException.ThrowIf(Volatile.Read(ref _stopping), this);
-            if (offset > 0 && offset % ZeroBytesPerFlush == 0)
+            if (offset > 0 && offset % ZeroBytesPerFlush == 0 && !_isAwaited)
             {
                 file.Flush();
             }
