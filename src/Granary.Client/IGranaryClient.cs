@@ -115,7 +115,7 @@ public interface IGranaryClient : IAsyncDisposable
 
     /// <summary>
     /// Streams a snapshot of the store in chunks. Together they form a file that <c>etcdutl snapshot restore</c> and
-    /// <c>granary snapshot restore</c> can read.
+    /// <c>granary snapshot restore</c> can read. As in etcd, it has what one member has applied, which may lack the latest writes.
     /// </summary>
     IAsyncEnumerable<ReadOnlyMemory<byte>> SnapshotAsync(CancellationToken cancellationToken = default);
 

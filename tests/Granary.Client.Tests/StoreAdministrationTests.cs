@@ -19,9 +19,12 @@ public sealed class StoreAdministrationTests
         await using var client = new GranaryClient(group.Servers[0].Address, host.Address);
         var stores = client.Administration.Stores;
         var value = new string('v', 1_200_000);
-        await client.PutAsync("large", value, cancellationToken: Cancellation);
+
+        // A snapshot has only what its member has applied, so both calls go to the same one.
+        await using var source = new GranaryClient(group.Servers[0].Address);
+        await source.PutAsync("large", value, cancellationToken: Cancellation);
         using var snapshot = new MemoryStream();
-        await foreach (var chunk in client.SnapshotAsync(Cancellation))
+        await foreach (var chunk in source.SnapshotAsync(Cancellation))
         {
             await snapshot.WriteAsync(chunk, Cancellation);
         }

@@ -31,7 +31,9 @@ public sealed class CommitLogDiskTests : CommitLogTest
         Assert.Contains(errors, error => error.OutcomeUnknown && error.Error == EtcdError.Timeout);
         Assert.All(errors, error => Assert.True(error.OutcomeUnknown || error.Error == EtcdError.Stopped));
         Assert.Contains(FaultyFiles.Cause, log.Failure, StringComparison.Ordinal);
-        Assert.True(log.Failed.IsCompletedSuccessfully);
+
+        // The log fails its writes first.
+        await log.Failed.WaitAsync(Generous, TestContext.Current.CancellationToken);
         Assert.Equal(3, Replica.State.Revision);
         using var view = Replica.View();
         Assert.NotNull(view.Find(ByteString.CopyFromUtf8("k0"), view.Revision));
