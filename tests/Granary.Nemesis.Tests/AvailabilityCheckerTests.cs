@@ -53,6 +53,20 @@ public sealed class AvailabilityCheckerTests
     }
 
     [Fact]
+    public void A_member_that_catches_up_from_a_snapshot_may_time_out_for_a_bounded_time()
+    {
+        Assert.True(IsJustified(Timeout, Loaded("a", 10, 17)));
+        Assert.False(IsJustified(Timeout, Loaded("a", 10, 15)));
+        Assert.False(IsJustified(Timeout, Loaded("a", -40, 30)));
+        Assert.False(IsJustified(Timeout, Loaded("b", 10, 30), Loaded("c", 10, 30)));
+        Assert.False(IsJustified(EarlyTimeout, Loaded("a", 10, 30)));
+        Assert.False(IsJustified(Reset, Loaded("a", 10, 30)));
+
+        static Outage Loaded(string member, int firstChunk, int loaded) =>
+            Outage.CatchingUp(member, TimeSpan.FromSeconds(firstChunk), TimeSpan.FromSeconds(loaded));
+    }
+
+    [Fact]
     public void A_lack_of_space_needs_a_disk_that_was_full_recently()
     {
         var call = Failed(21, "etcdserver: mvcc: database space exceeded");

@@ -14,6 +14,7 @@ internal sealed partial class OutageRecorder
     private readonly bool _isPostgres;
     private readonly ConcurrentQueue<Outage> _ended = new();
     private readonly ConcurrentDictionary<Server, TimeSpan> _downSince = new();
+    private readonly ConcurrentDictionary<(Server, string? Store), TimeSpan> _receivingSince = new();
     private int _snapshotLoads;
 
     public OutageRecorder(MemberGroup group, Journal journal)
@@ -61,10 +62,18 @@ internal sealed partial class OutageRecorder
         {
             LastElected = server;
         }
+        else if (Says("Receiving a snapshot"))
+        {
+            _receivingSince.TryAdd((server, store), _journal.Now);
+        }
         else if (Says("Loaded the snapshot") || Says("Loaded the base snapshot"))
         {
             Interlocked.Increment(ref _snapshotLoads);
             _ended.Enqueue(new(server.Endpoint, OutageKind.Snapshot, _journal.Now, _journal.Now) { Store = store });
+            if (_receivingSince.TryRemove((server, store), out var firstChunk))
+            {
+                _ended.Enqueue(Outage.CatchingUp(server.Endpoint, firstChunk, _journal.Now) with { Store = store });
+            }
         }
         else if ((store is null && Says("can no longer use the log") && Says("is full"))
             || (_isPostgres && Says("which the log no longer contains")))

@@ -27,6 +27,7 @@ internal sealed class Health(IReadOnlyList<Outage> outages, int spareVoters, par
         || Was(member, OutageKind.CutOff, start - Recovery, end)
         || Was(member, OutageKind.Paused, start - Recovery, end)
         || Was(member, OutageKind.Degraded, start - Recovery, end)
+        || Was(member, OutageKind.CatchingUp, start - Recovery, end)
         || LackedQuorum(start - Recovery, end);
 
     /// <summary>For how much of a period a member was paused.</summary>

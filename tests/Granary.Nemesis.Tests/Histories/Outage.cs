@@ -9,6 +9,16 @@ internal sealed record Outage(string Member, OutageKind Kind, TimeSpan Start, Ti
     /// <summary>Whether the member may have had a replica. Otherwise its outage costs no quorum.</summary>
     public bool HasReplica { get; init; } = true;
 
+    /// <summary>Whether it affects only the replica of <see cref="Store"/>, and not the member's other stores.</summary>
+    public bool IsOfOneStore => Kind is OutageKind.Snapshot or OutageKind.CatchingUp;
+
+    /// <summary>The writes after a snapshot may take as long as the snapshot did. Both together have the bound of a restart.</summary>
+    public static Outage CatchingUp(string member, TimeSpan firstChunk, TimeSpan loaded)
+    {
+        var allowed = 2 * (loaded - firstChunk);
+        return new Outage(member, OutageKind.CatchingUp, firstChunk, firstChunk + (allowed < Bounds.Restart ? allowed : Bounds.Restart));
+    }
+
     public bool Overlaps(TimeSpan start, TimeSpan end) => Start <= end && End >= start;
 }
 
@@ -29,6 +39,9 @@ internal enum OutageKind
 
     /// <summary>A snapshot replaced the log records that had the outcomes of its writes.</summary>
     Snapshot,
+
+    /// <summary>It received and loaded a snapshot, and applied what was written meanwhile.</summary>
+    CatchingUp,
 
     /// <summary>Its connections with other members were reset, which only a relayed client may notice.</summary>
     PeersReset,

@@ -15,7 +15,7 @@ internal sealed class StoreHealth
     public StoreHealth(string store, IReadOnlyList<string> members, IEnumerable<Outage> outages, IReadOnlyList<Placement> placements)
     {
         _members = members;
-        _outages = [.. outages.Where(outage => outage.Kind != OutageKind.Snapshot || outage.Store == store)];
+        _outages = [.. outages.Where(outage => !outage.IsOfOneStore || outage.Store == store)];
         Placement[] all = [placements[0] with { Time = TimeSpan.Zero }, .. placements, placements[^1] with { Time = TimeSpan.MaxValue }];
         _periods = [.. all.Zip(all.Skip(1), static (before, after) => new Period(before, after))];
     }
@@ -48,7 +48,7 @@ internal sealed class StoreHealth
         var affected = outage.HasReplica ? _members : [outage.Member];
         foreach (var member in affected.Where(member => MayRelay(member, outage.Start, outage.End)))
         {
-            if (outage.Kind == OutageKind.Snapshot)
+            if (outage.IsOfOneStore)
             {
                 yield return outage with { Member = member };
             }
@@ -65,7 +65,7 @@ internal sealed class StoreHealth
         }
 
         static bool Coincide(Outage one, Outage other) =>
-            other.Member != one.Member && other.Kind != OutageKind.Snapshot && other.Overlaps(one.Start, one.End);
+            other.Member != one.Member && !other.IsOfOneStore && other.Overlaps(one.Start, one.End);
     }
 
     private IEnumerable<Outage> Departures(Period period) =>
