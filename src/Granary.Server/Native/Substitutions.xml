@@ -6,4 +6,8 @@
       <method signature="System.Boolean get_VerifyAotCompatibility()" body="stub" value="false" />
     </type>
   </assembly>
+  <!-- Only a browser's debugger requests this source map, which would be a tenth of the program. -->
+  <assembly fullname="Orleans.Dashboard">
+    <resource name="Orleans.Dashboard.wwwroot.index.min.js.map" action="remove" />
+  </assembly>
 </linker>
