@@ -23,9 +23,10 @@ public sealed class RangeStreamTests(DefaultPair pair) : ConformanceTest(pair), 
             return;
         }
 
-        for (var i = 0; i < 500; i++)
+        // Few revisions, because the next test must bring etcd to the same one.
+        foreach (var puts in Enumerable.Range(0, 500).Select(static i => Put($"k{i:D4}", new string('v', i))).Chunk(25))
         {
-            await Kv.PutAsync(Put($"k{i:D4}", new string('v', i)), cancellationToken: Cancellation);
+            await Kv.TxnAsync(Txn(then: puts), cancellationToken: Cancellation);
         }
 
         var request = Range("k", "l", limit: limit, keysOnly: keysOnly);

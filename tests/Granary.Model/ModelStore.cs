@@ -155,7 +155,8 @@ public sealed class ModelStore
     {
         public List<ModelEvent> Changes { get; } = [];
 
-        private List<KeyValue> Before { get; } = store.PairsAt(store.Revision);
+        // The store does not change before the work is complete.
+        private List<KeyValue> Before => field ??= store.PairsAt(store.Revision);
 
         private List<KeyValue> Now => [.. Replay(store._history.Concat(Changes)).Values];
 
@@ -197,7 +198,7 @@ public sealed class ModelStore
 
         private PutResponse Put(PutRequest request)
         {
-            var old = Now.Find(pair => pair.Key == request.Key);
+            var old = Replay(store._history.Concat(Changes).Where(change => change.Key == request.Key)).Values.SingleOrDefault();
             if (old is null && (request.IgnoreValue || request.IgnoreLease))
             {
                 throw new EtcdException(EtcdError.KeyNotFound);

@@ -92,7 +92,10 @@ public abstract class SnapshotTest : IDisposable
     {
         for (var i = 0; i < Math.Min(expected.Count, actual.Count); i++)
         {
-            Assert.True(Equals(expected[i], actual[i]), $"{what}, {i}: {expected[i]} became {actual[i]}");
+            if (!Equals(expected[i], actual[i]))
+            {
+                Assert.Fail($"{what}, {i}: {expected[i]} became {actual[i]}");
+            }
         }
 
         Assert.True(expected.Count == actual.Count, $"{expected.Count} {what} became {actual.Count}");

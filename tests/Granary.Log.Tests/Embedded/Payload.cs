@@ -9,4 +9,7 @@ internal static class Payload
         new Random(seed).NextBytes(payload);
         return payload;
     }
+
+    /// <summary>Much faster than xUnit's comparison of nested collections, which boxes each byte.</summary>
+    public static bool AreEqual(byte[] first, byte[] second) => first.AsSpan().SequenceEqual(second);
 }

@@ -56,7 +56,7 @@ public sealed class PowerCutTests
                 // Right after the write of the group, before its flush.
                 directory.Write(files.AfterPowerCut(before + 1, new Random(seed)));
                 using var again = OpenedLog.Open(directory);
-                Assert.Equal(again.Replayed.Count == 1 ? [records[0]] : records, again.Replayed);
+                Assert.Equal(again.Replayed.Count == 1 ? [records[0]] : records, again.Replayed, Payload.AreEqual);
             },
             iter: Tier.Count(quick: 100, full: 300),
             threads: 1);
@@ -71,7 +71,7 @@ public sealed class PowerCutTests
         var known = new List<(int Changes, int Durable, int Recycled)> { (files.Count, records.Count, recycled) };
         using (var log = OpenedLog.Open(directory, recycled, files))
         {
-            Assert.Equal(records.Skip(recycled), log.Replayed);
+            Assert.Equal(records.Skip(recycled), log.Replayed, Payload.AreEqual);
             for (var group = random.Next(12); group > 0; group--)
             {
                 for (var record = random.Next(1, 5); record > 0; record--)
@@ -104,7 +104,7 @@ public sealed class PowerCutTests
         using var again = OpenedLog.Open(directory, stillNeededAfter, FaultyFiles.NeverFlushed);
         var survivors = stillNeededAfter + again.Replayed.Count;
         Assert.InRange(survivors, durable, staged.Count);
-        Assert.Equal(staged.Take(survivors).Skip(stillNeededAfter), again.Replayed);
+        Assert.Equal(staged.Take(survivors).Skip(stillNeededAfter), again.Replayed, Payload.AreEqual);
         return (staged[..survivors], stillNeededAfter);
     }
 }

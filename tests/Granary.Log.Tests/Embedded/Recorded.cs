@@ -5,6 +5,9 @@ namespace Granary.Log.Tests.Embedded;
 /// <summary>The bytes and layout of a log with three segments, the last of which is recycled.</summary>
 internal sealed class Recorded
 {
+    // The directory's files, while they are known: a refusal changes none.
+    private SortedDictionary<string, byte[]>? _files;
+
     private Recorded(SortedDictionary<string, byte[]> image, IReadOnlyList<byte[]> records, long after, int lastGroupRecords)
     {
         Image = image;
@@ -97,27 +100,29 @@ internal sealed class Recorded
     /// <summary>Opens the log with one file changed, in a directory that holds its image, and puts the image back.</summary>
     public Outcome Open(LogDirectory directory, string changedName, byte[] changed)
     {
-        directory.Write(changedName, changed);
-
         // A log that opened may have left a spare that is not in the image.
-        var before = directory.Read();
+        var before = _files ??= directory.Read();
+        foreach (var (name, original) in Image.Where(file => Groups.ContainsKey(file.Key)))
+        {
+            var wanted = name == changedName ? changed : original;
+            if (!wanted.AsSpan().SequenceEqual(before[name]))
+            {
+                directory.Write(name, before[name] = wanted);
+            }
+        }
+
         try
         {
             using var log = OpenedLog.Open(directory, After, FaultyFiles.NeverFlushed);
+            _files = null;
             return Outcome.Of(this, log.Replayed);
         }
         catch (LogDamagedException e)
         {
             var now = directory.Read();
-            Assert.Equal(before.Keys, now.Keys);
+            Assert.True(before.Keys.SequenceEqual(now.Keys), "a file was added or removed");
             Assert.All(now, file => Assert.True(file.Value.AsSpan().SequenceEqual(before[file.Key])));
             return new Outcome(Outcome.Refused, Path.GetFileName(e.File), (int)e.Offset);
-        }
-        finally
-        {
-            // A log that opens only writes to its last segment.
-            directory.Write(changedName, Image[changedName]);
-            directory.Write(Groups.Keys.Max()!, Image[Groups.Keys.Max()!]);
         }
     }
 

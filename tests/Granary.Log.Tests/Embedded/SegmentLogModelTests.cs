@@ -82,7 +82,7 @@ public sealed class SegmentLogModelTests
             _staged.Clear();
             var after = random.Next(_recycled, _durable.Count + 1);
             _log = OpenedLog.Open(directory, after, FaultyFiles.NeverFlushed);
-            Assert.Equal(_durable.Skip(after), _log.Replayed);
+            Assert.Equal(_durable.Skip(after), _log.Replayed, Payload.AreEqual);
             if (last)
             {
                 _log.Dispose();

@@ -11,7 +11,7 @@ public sealed class BoltContents : SortedDictionary<string, SortedDictionary<byt
     public static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((x, y) => x.AsSpan().SequenceCompareTo(y));
 
     private static readonly Gen<byte[]> Value = Gen.Frequency(
-        (6, Gen.Byte.Array[0, 40]), (3, Gen.Byte.Array[100, 400]), (1, Gen.Int[3900, 4200].SelectMany(n => Gen.Byte.Array[n])), (1, Gen.Byte.Array[9000, 13000]));
+        (6, Gen.Byte.Array[0, 40]), (3, Noise(100, 400)), (1, Noise(3900, 4200)), (1, Noise(9000, 13000)));
 
     private static readonly Gen<SortedDictionary<byte[], byte[]>> Bucket = Gen.Select(Gen.Byte.Array[1, 40], Value).Array[0, 300].Select(records =>
     {
@@ -79,9 +79,17 @@ public sealed class BoltContents : SortedDictionary<string, SortedDictionary<byt
         Assert.Equal(Keys, other.Keys);
         foreach (var (name, records) in this)
         {
-            Assert.Equal(records.Select(Text), other[name].Select(Text));
+            Assert.Equal(records.Select(Text), other[name].Select(Text), StringComparer.Ordinal);
         }
     }
+
+    // A generator for each byte would take most of a test's time.
+    private static Gen<byte[]> Noise(int minLength, int maxLength) => Gen.Select(Gen.Int[minLength, maxLength], Gen.Int, (length, seed) =>
+    {
+        var bytes = new byte[length];
+        new Random(seed).NextBytes(bytes);
+        return bytes;
+    });
 
     private static string Text(KeyValuePair<byte[], byte[]> record) => Convert.ToHexString(record.Key) + "=" + Convert.ToHexString(record.Value);
 
