@@ -1,5 +1,3 @@
-using System.Reflection;
-
 namespace Granary.Api;
 
 /// <summary>The version of Granary, and the version of etcd that it reports.</summary>
@@ -22,6 +20,11 @@ internal static class ProductVersion
     /// <summary>The trailer of a member that holds an upgrade, with the cluster version that it supports.</summary>
     public const string HoldMetadataKey = "granary-upgrade-hold";
 
-    public static string Granary { get; } =
-        typeof(ProductVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion.Split('+')[0];
+    public static string Granary { get; } = ReadEmbedded();
+
+    private static string ReadEmbedded()
+    {
+        using var reader = new StreamReader(typeof(ProductVersion).Assembly.GetManifestResourceStream("version.txt")!);
+        return reader.ReadToEnd().Trim();
+    }
 }
