@@ -13,6 +13,18 @@ raft:
 readReplicas:
   count: 0
   resources: {}
+  hostStores: false
+  confirmStoreHosts: -1
+# The default is no store.
+stores:
+  team-a:
+    port: 12379
+    replicas: 3
+    quotaBackendBytes: 2Gi
+    autoCompactionRetention: 1h
+    allowClients: ["*"]
+    rootPassword: { existingSecret: team-a-root, secretKey: password }
+    clientsFrom: []
 postgres:
   existingSecret: ""
   secretKey: connection
