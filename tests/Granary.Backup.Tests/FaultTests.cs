@@ -68,6 +68,7 @@ public sealed class FaultTests : BackupTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task An_unusable_location_blocks_no_write_and_an_overflow_is_recorded_as_a_gap()
     {
         await using var server = await StartServer("--backup-buffer-bytes=1MiB");

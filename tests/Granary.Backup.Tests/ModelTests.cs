@@ -25,6 +25,7 @@ public sealed class ModelTests : BackupTest
     private bool _hasLargePrefix;
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_restore_to_any_revision_equals_the_store_at_that_revision()
     {
         var seed = Seeds.Next();

@@ -13,6 +13,8 @@ namespace Granary.Backup.Tests;
 public sealed class RestoreTests : BackupTest
 {
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task The_manuals_accident_is_undone_by_its_commands()
     {
         await using var server = await StartServer();
@@ -62,6 +64,7 @@ public sealed class RestoreTests : BackupTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task Etcd_restores_a_base_as_it_is_and_any_revision_from_the_output()
     {
         await using var server = await StartServer("--backup-base-interval=1s");
@@ -84,6 +87,7 @@ public sealed class RestoreTests : BackupTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task Authentication_survives_unless_it_is_disabled_and_the_status_hides_the_location_from_other_users()
     {
         await using var server = await StartServer("--bcrypt-cost=4");
@@ -111,6 +115,7 @@ public sealed class RestoreTests : BackupTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_recovery_skips_keys_without_their_lease_and_adapts_to_the_servers_txn_limit()
     {
         await using var server = await StartServer("--max-txn-ops=7");
@@ -221,6 +226,7 @@ public sealed class RestoreTests : BackupTest
 
     // The fixture must never be regenerated: every later release has to restore it. It has an encrypted base, and encrypted and plain change files.
     [Fact]
+    [OwnProcesses]
     public async Task A_backup_of_format_1_is_restored()
     {
         var fixture = Path.GetRelativePath(".", Path.Combine(Repository.Root, "tests/Granary.Backup.Tests/Format1"));

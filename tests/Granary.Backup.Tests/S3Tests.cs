@@ -2,6 +2,7 @@ namespace Granary.Backup.Tests;
 
 /// <summary>Backups to a real S3 server.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.SeaweedFS)]
 public sealed class S3Tests : BackupTest, IAsyncLifetime
 {
     // The space and the plus sign need escaping in requests and listings.

@@ -58,7 +58,7 @@ internal static class MeasuringCommand
     private static Task<string> Publish(CancellationToken cancellationToken)
     {
         Console.Error.WriteLine("Publishing Granary. That takes some minutes.");
-        return Repository.Tool("publish-server", cancellationToken);
+        return Tool.Build("publish-server", cancellationToken);
     }
 
     private static Option<FileInfo?> FileOption(string name, string description)

@@ -156,6 +156,7 @@ public sealed class AdministrationTests
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task An_etcd_leader_is_found_and_hands_over()
     {
         // Long timeouts prevent spontaneous elections on a busy machine.

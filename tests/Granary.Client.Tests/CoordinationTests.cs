@@ -56,6 +56,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Needs(Need.Etcd)]
     public async Task A_lock_of_etcdctl_is_waited_for(Product product)
     {
         await using var client = To(product);

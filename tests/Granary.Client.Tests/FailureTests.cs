@@ -91,6 +91,7 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task No_write_is_lost_or_done_twice_while_the_server_is_killed(Product product)
     {
         const int Kills = 4;

@@ -5,6 +5,7 @@ using Granary.TestSupport;
 namespace Granary.Client.Tests;
 
 /// <summary>Connections that a stopping or frozen server accepts but never serves.</summary>
+[Needs(Need.Etcd)]
 public sealed class HandshakeTests
 {
     private const int PrefaceBytes = 24;

@@ -11,6 +11,7 @@ public sealed class HostingTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Services_give_one_client_whose_store_counts_for_their_health(Product product)
     {
         await using var server = await Server.Start(product, Cancellation);

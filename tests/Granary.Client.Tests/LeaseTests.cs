@@ -170,6 +170,7 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_lease_outlives_a_restart_of_the_server(Product product)
     {
         await using var server = await Server.Start(product, Cancellation);

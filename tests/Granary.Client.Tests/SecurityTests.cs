@@ -10,6 +10,7 @@ public sealed class SecurityTests(BothServers servers) : ClientTest(servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_client_with_a_password_logs_in_and_does_so_again_after_a_restart(Product product)
     {
         await using var server = await Server.Start(product, Cancellation);

@@ -5,6 +5,7 @@ using Granary.TestSupport;
 namespace Granary.Client.Tests;
 
 /// <summary>An established connection whose send buffer is full, as after a network partition during large writes.</summary>
+[Needs(Need.Etcd)]
 public sealed class StalledConnectionTests
 {
     // SETTINGS and WINDOW_UPDATE frames with windows of 1 GiB, so that the socket blocks the client before flow control does.

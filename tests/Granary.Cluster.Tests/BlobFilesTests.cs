@@ -4,12 +4,14 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>Servers that receive many large values store them in blob files, unless a member runs a release without those.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.History)]
 public sealed class BlobFilesTests : GroupTest
 {
     private const int Keys = 80;
     private const int ValueBytes = 512 << 10;
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_single_server_keeps_its_values_across_a_kill_a_refusal_by_an_earlier_release_and_a_restore_by_it()
     {
         var release = await Releases.Program(Releases.BeforeVersion3, Cancellation);

@@ -2,9 +2,11 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>Neither a start nor a running member depends on the wall clock.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Faketime)]
 public sealed class ClockTests : GroupTest
 {
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_member_takes_over_after_its_clock_was_set_back_by_days()
     {
         var group = Own(new RaftGroup(Product.Granary, "--election-timeout=3000"));

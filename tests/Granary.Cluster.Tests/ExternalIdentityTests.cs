@@ -3,6 +3,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>An identity provider's token on several members.</summary>
+[Needs(Need.Etcd)]
 public sealed class ExternalIdentityTests : GroupTest
 {
     private const string Rule = "oidc-group:test:devs";
@@ -31,6 +32,7 @@ public sealed class ExternalIdentityTests : GroupTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.History)]
     public async Task Tokens_are_rejected_until_the_last_member_is_upgraded()
     {
         using var issuer = new TestIssuer();

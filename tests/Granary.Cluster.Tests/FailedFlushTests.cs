@@ -4,6 +4,7 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>A failed flush of any durable file is an error, and nothing depends on that file. FailedLogTests covers the log.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Strace)]
 public sealed class FailedFlushTests : GroupTest
 {
     [Theory]
@@ -23,6 +24,7 @@ public sealed class FailedFlushTests : GroupTest
     }
 
     [Fact]
+    [Needs(Need.Postgres)]
     public async Task A_PostgreSQL_member_does_not_start_without_its_marker()
     {
         await using var database = await PostgresServer.Start(Cancellation);
@@ -31,10 +33,11 @@ public sealed class FailedFlushTests : GroupTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_single_server_that_cannot_create_its_Raft_directory_exits_and_keeps_its_data()
     {
         var server = Own(new RaftGroup(Product.Granary)).Prepare(1)[0];
-        server.Launcher = await FailingFlush.Launcher(Path.Combine(server.DataDirectory, "raft.new", "identity.new"), Cancellation);
+        server.Launcher = FailingFlush.Launcher(Path.Combine(server.DataDirectory, "raft.new", "identity.new"));
         await server.StartAgain(Cancellation);
         await Write(server, "a", "1");
         var run = await Tool.Etcdctl(server, Cancellation, "member", "add", "b", $"--peer-urls=http://127.0.0.1:{LoopbackPorts.Take()}");
@@ -51,7 +54,7 @@ public sealed class FailedFlushTests : GroupTest
         var group = Own(await RaftGroup.Start(Product.Granary, 1, Cancellation));
         await Write(group.Servers[0], "a", "1");
         var joiner = group.PrepareJoiner();
-        joiner.Launcher = await FailingFlush.Launcher(Path.Combine(joiner.DataDirectory, "raft", "snapshot.part"), Cancellation, "ENOSPC");
+        joiner.Launcher = FailingFlush.Launcher(Path.Combine(joiner.DataDirectory, "raft", "snapshot.part"), "ENOSPC");
         var joining = group.Readmit(joiner, Cancellation);
         await Task.WhenAny(joining, Logs(joiner, "No space left on device"));
         Assert.Contains("A snapshot transfer failed", joiner.Log, StringComparison.Ordinal);
@@ -81,7 +84,7 @@ public sealed class FailedFlushTests : GroupTest
         }
 
         await BackedUp(revision);
-        var launcher = await FailingFlush.Launcher(output + ".unfinished", Cancellation);
+        var launcher = FailingFlush.Launcher(output + ".unfinished");
         foreach (var target in (string[])["--output", "--data-dir"])
         {
             string[] arguments = [.. launcher[1..], GranaryProgram.UnderTest, "backup", "restore", backup, target, output];
@@ -99,7 +102,7 @@ public sealed class FailedFlushTests : GroupTest
 
     private static async Task AssertOneStartFails(Server server, string file)
     {
-        server.Launcher = await FailingFlush.Launcher(file, Cancellation);
+        server.Launcher = FailingFlush.Launcher(file);
         await AssertRefused(server, "Input/output error");
         server.Launcher = [];
         await server.StartAgain(Cancellation);

@@ -10,7 +10,7 @@ internal static class FakeClock
         var file = Path.Combine(server.Home, "clock");
         await File.WriteAllTextAsync(file + ".new", offset, cancellationToken);
         File.Move(file + ".new", file, overwrite: true);
-        server.Variables["LD_PRELOAD"] = await Repository.Tool("get-faketime", cancellationToken);
+        server.Variables["LD_PRELOAD"] = Needs.Use(Need.Faketime);
         server.Variables["FAKETIME_TIMESTAMP_FILE"] = file;
         server.Variables["FAKETIME_CACHE_DURATION"] = "1";
         server.Variables["FAKETIME_DONT_FAKE_MONOTONIC"] = "1";

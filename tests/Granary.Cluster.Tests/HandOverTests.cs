@@ -21,6 +21,7 @@ public sealed class HandOverTests : GroupTest
     }
 
     [Fact]
+    [Needs(Need.Postgres)]
     public async Task A_killed_leader_that_reads_by_its_lease_is_replaced_only_after_the_lease_on_PostgreSQL()
     {
         var group = await StartThree(ClusterEngine.Postgres, "--election-timeout=8000", "--leader-lease-reads");
@@ -37,6 +38,7 @@ public sealed class HandOverTests : GroupTest
     [Theory]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
+    [Needs(Need.Strace)]
     public async Task A_leader_whose_store_is_stalled_hands_over_and_follows_when_it_recovers(ClusterEngine engine)
     {
         var group = await StartThree(engine, $"--store-memory-bytes={12 << 20}");
@@ -59,6 +61,7 @@ public sealed class HandOverTests : GroupTest
     }
 
     [Fact]
+    [Needs(Need.Strace)]
     public async Task A_leader_hands_over_for_a_persistently_slow_disk_but_not_for_one_slow_flush()
     {
         var group = await StartThree(ClusterEngine.Raft, "--election-timeout=4000");
@@ -82,6 +85,7 @@ public sealed class HandOverTests : GroupTest
     }
 
     [Fact]
+    [Needs(Need.Strace)]
     public async Task A_leader_stays_if_a_majority_has_slow_disks()
     {
         var group = await StartThree(ClusterEngine.Raft);

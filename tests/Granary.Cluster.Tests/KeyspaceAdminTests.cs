@@ -4,6 +4,7 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>Ranges, usage and limits through the command line, on real processes.</summary>
 [Trait(Tier.Name, Tier.Native)]
+[Needs(Need.Etcd)]
 public sealed class KeyspaceAdminTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -10,6 +10,7 @@ namespace Granary.Cluster.Tests;
 /// builds of today's source would agree on a changed wire format.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.History)]
 public sealed class LastReleaseTests : RaftTest
 {
     private const string SmallLog = "--raft-log-bytes=4MiB";
@@ -42,6 +43,7 @@ public sealed class LastReleaseTests : RaftTest
     }
 
     [Fact]
+    [Needs(Need.Postgres)]
     public async Task PostgreSQL_members_are_upgraded() =>
         await Upgrade(await StartReleased(ClusterEngine.Postgres, await Releases.Program(Releases.Last, Cancellation)));
 

@@ -12,6 +12,7 @@ public sealed class LeaderChangeTests : GroupTest
     [Theory]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
+    [Needs(Need.Etcd)]
     public async Task Calls_succeed_while_the_leader_is_moved_stopped_killed_or_paused(ClusterEngine engine)
     {
         var group = await StartThree(engine);

@@ -4,6 +4,7 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>With checkpoints, a new term continues the time of an abandoned lease, and never shortens a renewed one.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd)]
 public sealed class LeaseCheckpointTests : GroupTest
 {
     private const string Flag = "--experimental-enable-lease-checkpoint";
@@ -78,6 +79,7 @@ public sealed class LeaseCheckpointTests : GroupTest
     }
 
     [Fact]
+    [Needs(Need.History)]
     public async Task A_cluster_writes_no_checkpoint_until_its_last_member_is_upgraded()
     {
         var release = await Releases.Program(Releases.BeforeVersion3, Cancellation);

@@ -28,6 +28,7 @@ public sealed class LivenessTests : GroupTest
     [InlineData(ClusterEngine.Raft, "--enable-grain-dashboard=false")]
     [InlineData(ClusterEngine.Raft, "--enable-grain-dashboard=true")]
     [InlineData(ClusterEngine.Postgres, "--enable-grain-dashboard=false")]
+    [Needs(Need.Linux)]
     public async Task A_follower_that_reaches_only_the_leader_restarts_and_serves(ClusterEngine engine, string flag)
     {
         var group = await Start(engine, flag);
@@ -62,6 +63,7 @@ public sealed class LivenessTests : GroupTest
     }
 
     [Fact]
+    [Needs(Need.Linux, Need.Postgres)]
     public async Task A_leader_that_reaches_only_PostgreSQL_hands_over_and_keeps_its_watches()
     {
         var group = await Start(ClusterEngine.Postgres);
@@ -75,6 +77,7 @@ public sealed class LivenessTests : GroupTest
     }
 
     [Fact]
+    [Needs(Need.Linux, Need.Postgres)]
     public async Task A_PostgreSQL_member_serves_only_once_it_reaches_the_leader()
     {
         var group = await Start(ClusterEngine.Postgres);

@@ -13,6 +13,7 @@ public sealed class QuotaTests : GroupTest
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task The_largest_quota_of_the_voters_applies_even_at_a_leader_with_a_smaller_one(ClusterEngine engine)
     {
         var group = await StartThree(engine, Quota);
@@ -34,6 +35,7 @@ public sealed class QuotaTests : GroupTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_member_that_has_not_learned_the_quota_of_a_voter_that_is_down_raises_no_alarm()
     {
         var group = await StartThree(ClusterEngine.Raft, "--quota-backend-bytes=2MiB");
@@ -98,6 +100,7 @@ public sealed class QuotaTests : GroupTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd, Need.Linux)]
     public async Task A_follower_that_lags_behind_a_compaction_raises_no_alarm()
     {
         var group = await StartThree(ClusterEngine.Raft, hasWires: true, Quota);
@@ -128,6 +131,7 @@ public sealed class QuotaTests : GroupTest
     [InlineData(ClusterEngine.Raft, "--raft-log-bytes=200000", "Loaded the snapshot")]
     [InlineData(ClusterEngine.Postgres, "--postgres-snapshot-bytes=200000", "Loaded the base snapshot")]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_member_that_loads_a_snapshot_at_its_start_keeps_one_copy(ClusterEngine engine, string shortLog, string loaded)
     {
         const int Mebibytes = 12;

@@ -12,6 +12,7 @@ public sealed class RecoveryProcedureTests : GroupTest
 
     [Theory]
     [MemberData(nameof(Engines))]
+    [Needs(Need.Etcd)]
     public async Task The_CORRUPT_alarm_ends_when_the_store_is_rebuilt(ClusterEngine engine)
     {
         var manual = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "operations", "maintenance.md"), Cancellation);
@@ -47,6 +48,7 @@ public sealed class RecoveryProcedureTests : GroupTest
 
     [Theory]
     [MemberData(nameof(Engines))]
+    [Needs(Need.Etcd)]
     public async Task The_NOSPACE_alarm_ends_after_a_deletion_a_compaction_and_a_defragmentation(ClusterEngine engine)
     {
         var group = await StartThree(engine, "--quota-backend-bytes=8MiB");
@@ -65,6 +67,7 @@ public sealed class RecoveryProcedureTests : GroupTest
 
     [Theory]
     [MemberData(nameof(Engines))]
+    [Needs(Need.Etcd)]
     public async Task A_member_whose_data_directory_is_lost_is_replaced(ClusterEngine engine)
     {
         var group = await StartThree(engine);
@@ -94,6 +97,7 @@ public sealed class RecoveryProcedureTests : GroupTest
 
     [Theory]
     [MemberData(nameof(Engines))]
+    [Needs(Need.Etcd)]
     public async Task A_cluster_is_restored_with_later_revisions_and_without_the_root_password(ClusterEngine engine)
     {
         var group = await StartThree(engine);

@@ -59,6 +59,7 @@ public sealed partial class RoleMetricsTests : RaftTest
     }
 
     [Fact]
+    [Needs(Need.Postgres)]
     public async Task PostgreSQL_members_export_their_series_and_the_latency_of_their_stores()
     {
         var group = Own(await PostgresGroup.Start(2, hasWires: false, diskMebibytes: null, Cancellation, "--election-timeout=3000"));

@@ -10,6 +10,7 @@ public sealed class SlowFlushTests : GroupTest
     private static readonly TimeSpan FlushTime = TimeSpan.FromSeconds(2);
 
     [Fact]
+    [Needs(Need.Strace)]
     public async Task A_lease_expires_although_the_disks_of_all_Raft_members_are_slow()
     {
         var group = await StartThree(ClusterEngine.Raft);
@@ -23,6 +24,7 @@ public sealed class SlowFlushTests : GroupTest
     }
 
     [Fact]
+    [Needs(Need.Postgres)]
     public async Task A_lease_expires_although_the_heartbeats_to_PostgreSQL_are_slow()
     {
         var group = Own(await PostgresGroup.Start(1, hasWires: false, diskMebibytes: null, Cancellation, "--election-timeout=1000"));

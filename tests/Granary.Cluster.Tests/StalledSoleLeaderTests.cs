@@ -4,6 +4,7 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>No member can depose a leader that is the only voter, so its writes must time out by themselves when its disk stalls.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Strace)]
 public sealed class StalledSoleLeaderTests : GroupTest
 {
     [Fact]

@@ -7,6 +7,7 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>With <c>--hold-upgrade</c>, every member runs this build, and then returns to the release that it came from.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.History)]
 public sealed class UpgradeHoldTests : GroupTest
 {
     private const string Hold = "--hold-upgrade";
@@ -19,8 +20,10 @@ public sealed class UpgradeHoldTests : GroupTest
     [Theory]
     [InlineData(ClusterEngine.Raft, Releases.BeforeVersion3, 2)]
     [InlineData(ClusterEngine.Postgres, Releases.BeforeVersion3, 2)]
-    [InlineData(ClusterEngine.Raft, Releases.Last, 3)]
-    [InlineData(ClusterEngine.Postgres, Releases.Last, 3)]
+    [InlineData(ClusterEngine.Raft, Releases.BeforeVersion4, 3)]
+    [InlineData(ClusterEngine.Postgres, Releases.BeforeVersion4, 3)]
+    [InlineData(ClusterEngine.Raft, Releases.Last, 4)]
+    [InlineData(ClusterEngine.Postgres, Releases.Last, 4)]
     public async Task A_cluster_under_load_is_upgraded_returned_and_upgraded_for_good(ClusterEngine engine, string commit, int version)
     {
         var release = await Releases.Program(commit, Cancellation);
@@ -62,6 +65,7 @@ public sealed class UpgradeHoldTests : GroupTest
     [Theory]
     [InlineData(Releases.BeforeClusterVersions)]
     [InlineData(Releases.BeforeVersion3)]
+    [InlineData(Releases.BeforeVersion4)]
     [InlineData(Releases.Last)]
     public async Task A_single_server_is_upgraded_and_returned(string commit)
     {

@@ -2,6 +2,7 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>A peer URL means the same in every spelling.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd)]
 public sealed class UrlSpellingTests : GroupTest
 {
     [Theory]

@@ -1,6 +1,8 @@
 namespace Granary.Conformance.Tests;
 
 /// <summary>The Python and Node.js examples work as written.</summary>
+[Trait(Tier.Name, Tier.Native)]
+[Needs(Need.Etcd3gw, Need.NpmEtcd3)]
 public sealed class ClientGuideTests
 {
     [Fact]
@@ -8,8 +10,8 @@ public sealed class ClientGuideTests
     {
         var stop = TestContext.Current.CancellationToken;
         var page = new ManualPage("guides/python-and-node.md");
-        var python = await Repository.Tool("get-etcd3gw", stop);
-        var modules = await Repository.Tool("get-npm-package", stop, "etcd3", "1.1.2");
+        var python = Needs.Use(Need.Etcd3gw);
+        var modules = Needs.Use(Need.NpmEtcd3);
         await using var server = await Server.Start(Product.Granary, stop, "--engine=memory");
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);
         deadline.CancelAfter(Generous);

@@ -4,6 +4,7 @@ using Xunit.Sdk;
 namespace Granary.Conformance.Tests;
 
 /// <summary>A test that sends the same requests to both servers of a pair, and expects responses that match in every field.</summary>
+[Needs(Need.Etcd)]
 public abstract class ConformanceTest(Pair pair) : IAsyncLifetime
 {
     // This test's requests, for diagnosing a mismatch.

@@ -3,6 +3,8 @@ namespace Granary.Conformance.Tests;
 /// <summary>
 /// Debian's unmodified python3-etcd3gw, a client of the JSON gateway. One session runs against each server, and the output must match.
 /// </summary>
+[Trait(Tier.Name, Tier.Native)]
+[Needs(Need.Etcd3gw)]
 public sealed class Etcd3gwTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private const string Session = """
@@ -96,14 +98,14 @@ public sealed class Etcd3gwTests(DefaultPair pair) : ConformanceTest(pair), ICla
     [Fact]
     public async Task A_session_of_etcd3gw_goes_alike()
     {
-        var python = await Repository.Tool("get-etcd3gw", Cancellation);
+        var python = Needs.Use(Need.Etcd3gw);
         Assert.Equal(await Run(python, Pair.Etcd, Session), await Run(python, Pair.Subject, Session));
     }
 
     [Fact]
     public async Task A_watch_gets_large_values_and_all_events_of_concurrent_writers()
     {
-        var python = await Repository.Tool("get-etcd3gw", Cancellation);
+        var python = Needs.Use(Need.Etcd3gw);
         Assert.Equal("1135000", (await Run(python, Pair.Subject, BusyWatch)).Trim());
     }
 

@@ -6,6 +6,7 @@ namespace Granary.Conformance.Tests;
 /// <summary>
 /// Behavior that shows only on a store that was never written or never compacted. Each test starts its own pair of servers.
 /// </summary>
+[Needs(Need.Etcd)]
 public sealed class FreshStoreTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

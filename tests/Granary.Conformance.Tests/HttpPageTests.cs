@@ -1,6 +1,7 @@
 namespace Granary.Conformance.Tests;
 
 /// <summary>The curl examples work as written.</summary>
+[Needs(Need.Curl)]
 public sealed class HttpPageTests
 {
     private const string Prompt = "$ ";
@@ -11,7 +12,7 @@ public sealed class HttpPageTests
     [Fact]
     public async Task Every_curl_command_prints_what_the_page_shows()
     {
-        await Repository.Tool("get-curl", Cancellation);
+        Needs.Use(Need.Curl);
         await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=memory");
         var examples = Examples(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "guides", "http.md"), Cancellation));
         Assert.True(examples.Count > 4, "the page has no examples");

@@ -10,6 +10,7 @@ public sealed partial class MonitoringTests(DefaultPair pair) : ConformanceTest(
     private static readonly HttpClient Http = new();
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task The_debug_variables_are_those_of_etcd_under_its_names()
     {
         await Same(Requests.Put("foo"));

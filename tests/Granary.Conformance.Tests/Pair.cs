@@ -19,7 +19,11 @@ public abstract class Pair(params string[] flags) : IAsyncLifetime
 
     public Server Subject => _subject ?? throw new InvalidOperationException("The pair is not started.");
 
-    public async ValueTask InitializeAsync() => (_etcd, _subject) = IdlePairs.Take(GetType()) ?? await Start(TestContext.Current.CancellationToken);
+    public async ValueTask InitializeAsync()
+    {
+        Needs.Use(Need.Etcd);
+        (_etcd, _subject) = IdlePairs.Take(GetType()) ?? await Start(TestContext.Current.CancellationToken);
+    }
 
     /// <summary>Leaves the servers to the next test class that needs this kind of pair, unless one of them has exited.</summary>
     public async ValueTask DisposeAsync()

@@ -7,6 +7,7 @@ using static Granary.Conformance.Tests.Requests;
 namespace Granary.Conformance.Tests;
 
 /// <summary>Sends the same random sequences of every request and option to both servers, then compares their whole histories.</summary>
+[Needs(Need.Etcd)]
 public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<DefaultPair>
 {
     private const int RequestsPerSequence = 50;

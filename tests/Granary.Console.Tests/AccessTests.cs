@@ -1,6 +1,7 @@
 namespace Granary.Console.Tests;
 
 /// <summary>On a server with users, a signed-in user sees only what is permitted.</summary>
+[Needs(Need.Etcd)]
 public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
 {
     [Fact]

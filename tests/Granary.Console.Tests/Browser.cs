@@ -1,6 +1,7 @@
 using Xunit.v3;
 
 [assembly: AssemblyFixture(typeof(Granary.Console.Tests.Browser))]
+[assembly: Needs(Need.Chromium, Need.ConsoleBundle)]
 [assembly: Parallelization(MaxThreads = 1)]
 
 namespace Granary.Console.Tests;
@@ -13,7 +14,13 @@ public sealed class Browser : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        var path = await Repository.Tool("get-chromium", CancellationToken.None);
+        // xUnit creates this fixture even if all tests are left out.
+        if (!Needs.IsMet(Need.Chromium))
+        {
+            return;
+        }
+
+        var path = Needs.Use(Need.Chromium);
         Assertions.SetDefaultExpectTimeout(60_000);
         _playwright = await Playwright.CreateAsync();
         _browser = await _playwright.Chromium.LaunchAsync(new BrowserTypeLaunchOptions
@@ -25,7 +32,11 @@ public sealed class Browser : IAsyncLifetime
     }
 
     /// <summary>Opens an isolated browser context, as for another user.</summary>
-    public Task<IBrowserContext> Window(BrowserNewContextOptions? options = null) => _browser!.NewContextAsync(options);
+    public Task<IBrowserContext> Window(BrowserNewContextOptions? options = null)
+    {
+        Needs.Use(Need.Chromium);
+        return _browser!.NewContextAsync(options);
+    }
 
     public async ValueTask DisposeAsync()
     {

@@ -2,6 +2,7 @@ namespace Granary.Console.Tests;
 
 /// <summary>A browser that presents a client certificate.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd)]
 public sealed class CertificateTests(Browser browser) : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-console-").FullName;

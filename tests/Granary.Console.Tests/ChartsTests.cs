@@ -51,6 +51,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task With_authentication_only_the_root_role_gets_a_response()
     {
         foreach (var command in (string[])["user add root:roots", "user grant-role root root", "user add ann:anns", "auth enable"])

@@ -49,6 +49,7 @@ public sealed class ChildrenTests
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task It_hides_keys_that_the_user_may_not_read_and_rejects_invalid_requests()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation, "--engine", "memory");

@@ -5,6 +5,7 @@ namespace Granary.Console.Tests;
 
 /// <summary>On a server with users, the Orleans dashboard requires the root role and a current sign-in.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd)]
 public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(browser)
 {
     private const string Refusal = "Sign-in required";

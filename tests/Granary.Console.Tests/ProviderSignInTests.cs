@@ -1,6 +1,7 @@
 namespace Granary.Console.Tests;
 
 /// <summary>The sign-in by authorization code, against npm's oidc-provider, which requires PKCE.</summary>
+[Needs(Need.Etcd, Need.NpmOidcProvider)]
 public class ProviderSignInTests(Browser browser) : ConsoleTest(browser)
 {
     private readonly string _issuer = $"http://127.0.0.1:{LoopbackPorts.Take()}";
@@ -81,7 +82,7 @@ public class ProviderSignInTests(Browser browser) : ConsoleTest(browser)
 
     private protected override async Task<Daemon?> StartCompanion()
     {
-        var modules = await Repository.Tool("get-npm-package", Cancellation, "oidc-provider", "9.16.1");
+        var modules = Needs.Use(Need.NpmOidcProvider);
         var script = Path.Combine(Repository.Root, "tests", "Granary.Console.Tests", "oidc-provider.mjs");
         var provider = new Daemon(Tool.Start("node", [script, modules, _issuer, RedirectUri]));
         await Eventually.Holds(

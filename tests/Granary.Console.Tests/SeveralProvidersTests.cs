@@ -4,6 +4,7 @@ namespace Granary.Console.Tests;
 
 /// <summary>With a second provider, each has its own redirect URI.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd, Need.NpmOidcProvider)]
 public sealed class SeveralProvidersTests(Browser browser) : ProviderSignInTests(browser)
 {
     private protected override string RedirectUri => AddressOf("?provider=corp");

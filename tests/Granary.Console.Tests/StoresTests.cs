@@ -2,6 +2,7 @@ namespace Granary.Console.Tests;
 
 /// <summary>The Stores view, and the console of a named store.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd)]
 public sealed class StoresTests(Browser browser) : ConsoleTest(browser)
 {
     // The memory engine refuses the listing.

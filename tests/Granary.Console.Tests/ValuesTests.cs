@@ -50,6 +50,7 @@ public sealed class ValuesTests(Browser browser) : ConsoleTest(browser)
     [InlineData("line\\x0abreak\\x09tab 7")]
     [InlineData("grün")]
     [InlineData("\\xc3(\\x801")]
+    [Needs(Need.Curl, Need.Etcd)]
     public async Task A_copied_command_does_in_a_shell_what_the_page_does(string shown)
     {
         var page = await Open("");

@@ -77,6 +77,7 @@ public sealed class KeyTests(BothServers servers)
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task While_no_server_responds_a_process_continues_with_its_cached_keys()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);

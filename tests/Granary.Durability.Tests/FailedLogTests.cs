@@ -14,6 +14,7 @@ public sealed class FailedLogTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Strace)]
     public async Task A_failing_fdatasync_ends_the_server_and_nothing_that_was_acknowledged_is_lost()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
@@ -34,6 +35,7 @@ public sealed class FailedLogTests
     // etcd with a single member once responded before it had flushed its log. SIGKILL cannot reveal that, because the page cache survives it.
     // A flush that fails does: a server that skips the flush, or responds before it returns, acknowledges this put.
     [Fact]
+    [Needs(Need.Strace)]
     public async Task Pitfall_14370_nothing_is_acknowledged_or_sent_to_a_watcher_before_it_is_durable()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);

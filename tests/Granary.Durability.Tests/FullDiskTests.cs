@@ -6,6 +6,7 @@ namespace Granary.Durability.Tests;
 
 /// <summary>A server with a full disk rejects writes that need space, loses nothing, and recovers by itself when space is freed.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Mounts)]
 public sealed class FullDiskTests
 {
     private const int Mebibytes = 420;
@@ -16,6 +17,7 @@ public sealed class FullDiskTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_disk_that_others_fill_and_free_again_and_again_loses_nothing_and_takes_no_restart()
     {
         var seed = Seeds.Next();
@@ -140,6 +142,7 @@ public sealed class FullDiskTests
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_restore_and_an_import_report_a_full_disk_in_one_line_and_leave_no_files()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);

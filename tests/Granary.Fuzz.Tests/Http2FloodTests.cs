@@ -8,6 +8,7 @@ namespace Granary.Fuzz.Tests;
 /// Clients send one kind of frame as fast as they can. Other clients are still served, and the server's memory stays bounded and returns to
 /// near its earlier level.
 /// </summary>
+[Needs(Need.Linux)]
 public sealed class Http2FloodTests : IAsyncDisposable
 {
     private const int Connections = 4;
@@ -32,6 +33,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Rapid_reset() => Flood("rapid reset", reads: true, OrdinaryWindow, () =>
     {
         var next = new Streams();
@@ -47,6 +49,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
     });
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Headers_that_never_end() => Flood("continuation", reads: true, OrdinaryWindow, () =>
     {
         var isFirst = true;

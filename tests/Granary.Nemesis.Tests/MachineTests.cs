@@ -9,6 +9,7 @@ public sealed class MachineTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Needs(Need.LoopDevices, Need.Mounts)]
     public async Task A_power_cut_keeps_only_what_was_flushed()
     {
         await using var server = Server.NotStarted(Product.Granary);
@@ -24,6 +25,7 @@ public sealed class MachineTests
     }
 
     [Fact]
+    [Needs(Need.Linker)]
     public async Task A_write_waits_for_a_stalled_flush()
     {
         await using var server = Server.NotStarted(Product.Granary);
@@ -41,6 +43,7 @@ public sealed class MachineTests
     }
 
     [Fact]
+    [Needs(Need.Linker)]
     public async Task A_server_sees_a_step_of_its_clock_but_not_a_freeze()
     {
         await using var group = new RaftGroup(Product.Granary, "--engine=raft");

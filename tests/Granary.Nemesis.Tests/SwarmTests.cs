@@ -6,6 +6,7 @@ using Granary.Nemesis.Tests.Scenarios;
 namespace Granary.Nemesis.Tests;
 
 /// <summary>The guarantees hold in the scenarios that seeds draw.</summary>
+[Needs(Need.Linker, Need.Linux, Need.Mounts, Need.Postgres)]
 public sealed class SwarmTests
 {
     /// <summary><see cref="ScenarioTests"/> states what these cover together.</summary>
@@ -26,6 +27,7 @@ public sealed class SwarmTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.History, Need.LoopDevices, WhenSet = SeedVariable)]
     public async Task The_guarantees_hold_in_fixed_scenarios()
     {
         await RunAll((GivenSeeds() ?? FixedSeeds).Select(Swarm.Draw));
@@ -34,6 +36,7 @@ public sealed class SwarmTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.History, Need.LoopDevices)]
     public async Task The_guarantees_hold_in_new_scenarios_that_reach_the_rare_paths()
     {
         var count = Tier.Count(quick: 16, full: 16, "GRANARY_NEMESIS_SCENARIOS");
@@ -56,6 +59,7 @@ public sealed class SwarmTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.LoopDevices)]
     public async Task The_guarantees_hold_in_three_named_stores()
     {
         var count = Tier.Count(quick: 3, full: 3, "GRANARY_NEMESIS_STORE_SCENARIOS");

@@ -134,6 +134,7 @@ public sealed class GrainStorageTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task The_largest_state_that_is_kept_by_default_is_kept_and_replaced(Product product)
     {
         // The whole state is one record in the server's log.

@@ -90,6 +90,7 @@ public sealed class GranaryStreamTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_compaction_is_reported_and_a_killed_server_is_not(Product product)
     {
         await using var server = await Server.Start(product, Cancellation);

@@ -10,6 +10,7 @@ namespace Granary.Orleans.Tests;
 /// cover the guarantees that only Granary's providers give.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Postgres, Need.Redis)]
 public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixture<ComparedStores>
 {
     private readonly GrainId _grain = GrainId.Create("test", Guid.NewGuid().ToString("N") + "/ümlaut");

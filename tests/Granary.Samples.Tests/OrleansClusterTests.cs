@@ -69,8 +69,7 @@ public sealed class OrleansClusterTests : SampleTest
         await second.Get("numbers", Cancellation);
         await Eventually.Holds(
             "keys are followed",
-            async () =>
-                (await client.RangeAsync(KeyRange.Prefix("orleans/samples/subscriptions/"), cancellationToken: Cancellation)).Count == 1,
+            async () => await client.GetAsync("orleans/samples/subscriptions/counter/add%2F", Cancellation) is not null,
             Extended,
             Cancellation);
         using var writing = new CancellationTokenSource();

@@ -5,6 +5,7 @@ public sealed class CommandTests : SnapshotTest
 {
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_snapshot_with_authentication_on_is_served_as_it_is_and_goes_back()
     {
         await using var etcd = await Server.Start(Product.Etcd, Cancellation);
@@ -45,6 +46,7 @@ public sealed class CommandTests : SnapshotTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task Authentication_is_turned_off_in_what_is_restored_only_where_that_is_asked_for()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
@@ -86,6 +88,7 @@ public sealed class CommandTests : SnapshotTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_directory_that_holds_anything_is_never_restored_into()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
@@ -106,6 +109,7 @@ public sealed class CommandTests : SnapshotTest
     [InlineData("changed", "does not match the SHA-256")]
     [InlineData("cut", "does not end with a hash")]
     [InlineData("text", "does not end with a hash")]
+    [Needs(Need.Etcd)]
     public async Task A_damaged_file_is_refused_in_one_line_that_names_it(string damage, string reason)
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);

@@ -6,6 +6,7 @@ namespace Granary.Snapshots.Tests;
 /// After a SIGKILL during a restore or an import, the directory is either complete or absent, and running the command again succeeds.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd)]
 public sealed class CrashTests : SnapshotTest
 {
     private const int Keys = 40_000;

@@ -9,6 +9,7 @@ public sealed partial class DataDirectoryTests : SnapshotTest
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Needs(Need.Etcd)]
     public async Task The_data_directory_of_an_etcd_is_refused_with_the_ways_in_that_then_work(bool hasStopped)
     {
         await using var etcd = await Server.Start(Product.Etcd, Cancellation);
@@ -59,6 +60,7 @@ public sealed partial class DataDirectoryTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_server_does_not_restart_if_an_etcd_has_started_in_its_directory()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
@@ -86,6 +88,7 @@ public sealed partial class DataDirectoryTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_restore_removes_what_an_earlier_one_left_and_nothing_else()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);

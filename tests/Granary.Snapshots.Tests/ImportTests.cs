@@ -64,6 +64,7 @@ public sealed class ImportTests : SnapshotTest
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Needs(Need.Etcd)]
     public async Task Ten_cuts_have_less_than_a_tenth_sent_again(bool isCompacted)
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);
@@ -88,6 +89,7 @@ public sealed class ImportTests : SnapshotTest
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Needs(Need.Etcd)]
     public async Task A_source_that_compacts_meanwhile_comes_as_of_then(bool compactsWhatWasNotFetched)
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);
@@ -114,6 +116,7 @@ public sealed class ImportTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_long_history_comes_as_a_snapshot_and_when_that_breaks_off_by_keys_and_changes()
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);
@@ -136,6 +139,7 @@ public sealed class ImportTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_busy_source_is_copied_as_it_was_at_one_revision()
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);
@@ -173,6 +177,7 @@ public sealed class ImportTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_source_with_users_is_fetched_as_a_snapshot()
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);
@@ -188,6 +193,7 @@ public sealed class ImportTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task An_import_logs_in_again_when_the_source_rejects_its_token()
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation, "--bcrypt-cost=4");
@@ -215,6 +221,7 @@ public sealed class ImportTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_user_is_an_error_if_the_source_has_authentication_disabled()
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);
@@ -226,6 +233,7 @@ public sealed class ImportTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_source_that_stays_unreachable_times_out_and_leaves_no_files()
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);

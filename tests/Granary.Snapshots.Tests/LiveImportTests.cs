@@ -6,11 +6,13 @@ namespace Granary.Snapshots.Tests;
 /// <summary>
 /// An import into a running server copies the source's data and follows its changes. A second run sends only what is missing.
 /// </summary>
+[Needs(Need.Etcd)]
 public sealed partial class LiveImportTests : SnapshotTest
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_running_server_gets_everything_and_follows_until_interrupted()
     {
         await using var etcd = await Server.Start(Product.Etcd, Cancellation);

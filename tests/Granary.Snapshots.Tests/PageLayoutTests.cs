@@ -1,6 +1,8 @@
 namespace Granary.Snapshots.Tests;
 
 /// <summary>The pages of a snapshot waste little space, and form a tree that etcd can go on changing.</summary>
+[Trait(Tier.Name, Tier.Native)]
+[Needs(Need.Etcd)]
 public sealed class PageLayoutTests : SnapshotTest
 {
     [Fact]

@@ -5,6 +5,7 @@ namespace Granary.Snapshots.Tests;
 
 /// <summary>The flags of etcdutl's restore, compared with etcdutl's result for the same file.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd)]
 public sealed class RestoreFlagTests : SnapshotTest
 {
     private static readonly string[] Bump = ["--bump-revision", "1000", "--mark-compacted"];

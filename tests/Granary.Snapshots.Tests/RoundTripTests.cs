@@ -4,11 +4,13 @@ using Grpc.Core;
 namespace Granary.Snapshots.Tests;
 
 /// <summary>A database goes from etcd to Granary and on to etcd, and is the same in all three, key by key and event by event.</summary>
+[Needs(Need.Etcd)]
 public sealed class RoundTripTests : SnapshotTest
 {
     private const int Keys = 100_000;
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Etcd_to_granary_to_etcd_keeps_keys_history_deletes_leases_users_and_compaction()
     {
         var seed = Seeds.Next();

@@ -43,6 +43,7 @@ public sealed class SnapshotCallTests : SnapshotTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_snapshot_taken_while_others_write_is_of_one_revision()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
@@ -92,6 +93,7 @@ public sealed class SnapshotCallTests : SnapshotTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd, Need.Linux)]
     public async Task Clients_that_disconnect_midway_leak_no_file_and_no_state()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
@@ -134,5 +136,5 @@ public sealed class SnapshotCallTests : SnapshotTest
     }
 
     private static IEnumerable<string> OpenFiles(Server server) =>
-        Directory.EnumerateFileSystemEntries($"/proc/{server.ProcessId}/fd").Select(link => new FileInfo(link).LinkTarget ?? "");
+        Directory.EnumerateFileSystemEntries($"{server.ProcessDirectory}/fd").Select(link => new FileInfo(link).LinkTarget ?? "");
 }

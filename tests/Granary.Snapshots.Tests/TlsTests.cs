@@ -8,6 +8,7 @@ namespace Granary.Snapshots.Tests;
 public sealed class TlsTests : SnapshotTest
 {
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task An_etcd_with_TLS_is_copied_only_with_its_own_CA()
     {
         var (trusted, other) = (new Authority(Made("trusted"), "trusted"), new Authority(Made("other"), "other"));
@@ -41,6 +42,7 @@ public sealed class TlsTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task An_etcd_that_requires_a_certificate_is_copied_with_one_and_otherwise_the_error_names_it()
     {
         var authority = new Authority(Made("authority"), "authority");
@@ -64,6 +66,7 @@ public sealed class TlsTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_TLS_endpoint_that_is_named_without_https_gets_a_clear_error()
     {
         var authority = new Authority(Made("authority"), "authority");
@@ -99,6 +102,7 @@ public sealed class TlsTests : SnapshotTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_running_server_with_tls_and_users_is_copied_into_with_what_it_asks_for()
     {
         var authority = new Authority(Made("authority"), "authority");

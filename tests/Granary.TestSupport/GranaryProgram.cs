@@ -24,5 +24,9 @@ public static class GranaryProgram
     /// <summary>A full path as the program prints it.</summary>
     public static string AsPrinted(string path) => IsUnderWine ? "Z:" + path.Replace('/', '\\') : path;
 
+    /// <summary>Whether a command runs the program, directly or through a launcher.</summary>
+    internal static bool IsIn(IEnumerable<string> command) =>
+        command.Any(static word => word == UnderTest || word == OnRuntime);
+
     private static string Existing(string path) => File.Exists(path) ? path : throw new InvalidOperationException($"Granary is not built: {path} is missing.");
 }

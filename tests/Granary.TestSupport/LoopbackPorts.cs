@@ -11,7 +11,8 @@ public static class LoopbackPorts
     private const int Last = 32_000;
 
     // A server may start listening long after it got its port, or be down for a while. A file reserves the port until this process exits.
-    private static readonly string Folder = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "granary-test-ports")).FullName;
+    private static readonly string Folder =
+        Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), $"granary-test-ports-{Environment.UserName}")).FullName;
 
     private static readonly List<FileStream> Given = [];
 

@@ -85,6 +85,7 @@ public abstract class MemberGroup : IAsyncDisposable
     /// <returns>An action that ends only this partition.</returns>
     public Action Partition(Server server, IEnumerable<Server> others)
     {
+        Needs.Use(Need.Linux);
         var running = others.Where(static other => other.IsRunning).ToList();
         var silenced = running.ConvertAll(other => (Wire: PeerWireOf(other), Client: server.ProcessId));
         var own = PeerWireOf(server);
@@ -112,6 +113,7 @@ public abstract class MemberGroup : IAsyncDisposable
     /// <summary>Resets one running member's end of its connections with another, whose end stays open and silent.</summary>
     public void HalfOpen(Server reset, Server silent)
     {
+        Needs.Use(Need.Linux);
         PeerWireOf(silent).HalfOpen(reset.ProcessId, resetsClient: true);
         PeerWireOf(reset).HalfOpen(silent.ProcessId, resetsClient: false);
     }

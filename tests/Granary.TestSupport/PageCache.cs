@@ -35,7 +35,7 @@ public static partial class PageCache
     private static unsafe void EvictMapped(Server server)
     {
         using var process = new SafeFileHandle(Call(OpenProcess, server.ProcessId, 0, 0, 0, 0), ownsHandle: true);
-        var mappings = File.ReadAllLines($"/proc/{server.ProcessId}/maps");
+        var mappings = File.ReadAllLines($"{server.ProcessDirectory}/maps");
         var range = stackalloc long[2];
         foreach (var mapping in mappings.Where(line => line.Contains(server.DataDirectory, StringComparison.Ordinal)))
         {

@@ -176,7 +176,7 @@ public sealed class PostgresServer : IAsyncDisposable
 
     private static async Task<PostgresServer> Make(Func<PostgresServer, Task> starting, CancellationToken cancellationToken)
     {
-        var server = new PostgresServer(await Repository.Tool("get-postgres", cancellationToken), Directory.CreateTempSubdirectory("granary-postgres-").FullName);
+        var server = new PostgresServer(Needs.Use(Need.Postgres), Directory.CreateTempSubdirectory("granary-postgres-").FullName);
         try
         {
             await Unprivileged.Own(server._home, cancellationToken);

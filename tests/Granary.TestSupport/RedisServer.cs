@@ -18,7 +18,7 @@ public sealed class RedisServer : IAsyncDisposable
 
     public static async Task<RedisServer> Start(CancellationToken cancellationToken)
     {
-        var server = new RedisServer(await Repository.Tool("get-redis", cancellationToken));
+        var server = new RedisServer(Needs.Use(Need.Redis));
         try
         {
             await server.StartAgain(cancellationToken);

@@ -9,10 +9,16 @@ public static class Releases
     /// <summary>0.1.0-alpha.0.565, without write origins, lease checkpoints, blob files and identity providers.</summary>
     public const string BeforeVersion3 = "f94ac1f";
 
-    /// <summary>0.1.0-alpha.0.776.</summary>
-    public const string Last = "ffbdc07";
+    /// <summary>0.1.0-alpha.0.776, without named stores.</summary>
+    public const string BeforeVersion4 = "ffbdc07";
+
+    /// <summary>0.2.0-alpha.0.973.</summary>
+    public const string Last = "3d3639c";
 
     /// <summary>Returns the server of a release. The first call builds it.</summary>
-    public static Task<string> Program(string commit, CancellationToken cancellationToken) =>
-        Repository.Tool("get-release", cancellationToken, commit);
+    public static Task<string> Program(string commit, CancellationToken cancellationToken)
+    {
+        Needs.Use(Need.History);
+        return Tool.Build("get-release", cancellationToken, commit);
+    }
 }

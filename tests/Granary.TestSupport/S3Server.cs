@@ -43,7 +43,7 @@ public sealed class S3Server : IAsyncDisposable
 
     public static async Task<S3Server> Start(CancellationToken cancellationToken)
     {
-        var server = new S3Server(await Repository.Tool("get-seaweedfs", cancellationToken));
+        var server = new S3Server(Needs.Use(Need.SeaweedFS));
         try
         {
             await Eventually.Holds("SeaweedFS accepts objects", () => server.IsReady(cancellationToken), Deadline, cancellationToken);

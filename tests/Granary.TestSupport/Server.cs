@@ -6,8 +6,8 @@ using Grpc.Net.Client;
 namespace Granary.TestSupport;
 
 /// <summary>
-/// An etcd or Granary child process with its own loopback port and data directory. Both stay the same across restarts. Disposing kills the
-/// process and removes the directory.
+/// An etcd or a Granary with its own loopback port and data directory. Both stay the same across restarts. Disposing ends the server and
+/// removes the directory. It is a child process, or in the quick tier on the .NET runtime usually a <see cref="HostedProgram"/>.
 /// </summary>
 public sealed class Server : IAsyncDisposable
 {
@@ -28,17 +28,16 @@ public sealed class Server : IAsyncDisposable
 
     // The database in which each such Granary keeps its log, in its own schema, so that the same tests cover that engine. If none is
     // specified, a cluster uses a database started for this run.
-    private static readonly Lazy<Task<string?>> Postgres = new(async () =>
-        Environment.GetEnvironmentVariable("GRANARY_TEST_POSTGRES") is { Length: > 0 } named ? named
-        : Silos > 1 && !UsesRaft ? (await PostgresServer.StartForThisProcess()).ConnectionString()
-        : null);
+    private static readonly Lazy<Task<string?>> Postgres = new(
+        async () => StartsPostgres ? (await PostgresServer.StartForThisProcess()).ConnectionString() : GivenPostgres);
 
     private static readonly string[] LackWords = ["missing native code", "Dynamic code generation is not supported", nameof(MissingMethodException)];
 
+    // A witness is another kind of program. Tracing exports the spans of the whole process, and that audit log uses its file descriptor.
+    private static readonly string[] ProcessFlags = ["--witness", "distributed-tracing", "--audit-log=stderr"];
+
     private static readonly TimeSpan StartDeadline = TimeSpan.FromSeconds(180);
     private static readonly TimeSpan StopDeadline = TimeSpan.FromSeconds(120);
-
-    private static readonly ConcurrentDictionary<Process, byte> Running = new();
 
     private readonly string _home = Directory.CreateTempSubdirectory("granary-test-").FullName;
     private readonly List<string> _flags;
@@ -47,17 +46,10 @@ public sealed class Server : IAsyncDisposable
     private readonly ConcurrentQueue<string> _log = new();
     private readonly List<Server> _companions = [];
     private readonly Server? _first;
-    private Process? _process;
+    private IRunningServer? _process;
+    private bool _canBeHosted;
     private string? _lack;
     private NamedStoreEndpoint? _namedStore;
-
-    static Server() => AppDomain.CurrentDomain.ProcessExit += (_, _) =>
-    {
-        foreach (var process in Running.Keys)
-        {
-            process.Kill();
-        }
-    };
 
     private Server(Product product, string[] flags, Server? first = null)
     {
@@ -66,6 +58,12 @@ public sealed class Server : IAsyncDisposable
         _flags = [.. flags];
         Channel = Channels.To(Address);
     }
+
+    /// <summary>Whether the run's variables make every test need PostgreSQL.</summary>
+    internal static bool StartsPostgres => GivenPostgres is null && Silos > 1 && !UsesRaft;
+
+    private static string? GivenPostgres =>
+        Environment.GetEnvironmentVariable("GRANARY_TEST_POSTGRES") is { Length: > 0 } connection ? connection : null;
 
     public Product Product { get; }
 
@@ -104,7 +102,10 @@ public sealed class Server : IAsyncDisposable
     public string Log => string.Join('\n', _log);
 
     /// <exception cref="InvalidOperationException">The server is not running.</exception>
-    public int ProcessId => _process?.Id ?? throw new InvalidOperationException("The server does not run.");
+    public int ProcessId => Child?.ProcessId ?? throw new InvalidOperationException("The server does not run.");
+
+    /// <summary>The server's directory in <c>/proc</c>.</summary>
+    public string ProcessDirectory => $"{Needs.Use(Need.Linux)}/{ProcessId}";
 
     public bool IsRunning => _process is { HasExited: false };
 
@@ -141,7 +142,7 @@ public sealed class Server : IAsyncDisposable
     {
         var founders = StartFounders(cancellationToken);
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var process = await Spawn(line =>
+        var process = await Spawn(CanBeHosted, line =>
         {
             if (IsReadyLine(line))
             {
@@ -151,14 +152,14 @@ public sealed class Server : IAsyncDisposable
 
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(StartDeadline);
-        var exited = process.WaitForExitAsync(deadline.Token);
+        var exited = process.WaitForExit(deadline.Token);
         if (await Task.WhenAny(ready.Task, exited) != ready.Task)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            var end = process.HasExited
-                ? $"ended with {process.ExitCode}"
-                : $"was not ready within {StartDeadline.TotalSeconds} s ({ProcessThreads.Describe(process.Id)})";
-            await Kill(CancellationToken.None);
+            var end = !exited.IsCanceled
+                ? $"ended with {await exited}"
+                : $"was not ready within {StartDeadline.TotalSeconds} s ({process.Describe()})";
+            await Discard();
             throw new InvalidOperationException($"{Product} {end}. Its log:\n{Log}");
         }
 
@@ -172,42 +173,37 @@ public sealed class Server : IAsyncDisposable
     public async Task<(int ExitCode, string Said)> StartExpectingRefusal(CancellationToken cancellationToken)
     {
         var said = new ConcurrentQueue<string>();
-        var process = await Spawn(said.Enqueue);
+        var process = await Spawn(canBeHosted: false, said.Enqueue);
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(StartDeadline);
         try
         {
-            await process.WaitForExitAsync(deadline.Token);
+            return (await Reap(process, deadline.Token), string.Join('\n', said));
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new TimeoutException(
                 $"{Product} still runs after {StartDeadline.TotalSeconds} s instead of refusing to start " +
-                $"({ProcessThreads.Describe(process.Id)}). Its log:\n{Log}");
+                $"({process.Describe()}). Its log:\n{Log}");
         }
-
-        var exitCode = process.ExitCode;
-        Forget(process);
-        return (exitCode, string.Join('\n', said));
     }
 
     /// <summary>Sends SIGKILL, and waits for the process to exit. Responses that it has already sent are unaffected.</summary>
     public async Task Kill(CancellationToken cancellationToken)
     {
-        if (_process is not { } process)
+        if (Child is not { } process)
         {
             return;
         }
 
-        process.Kill();
-        await process.WaitForExitAsync(cancellationToken);
-        Forget(process);
+        process.Discard();
+        await Reap(process, cancellationToken);
     }
 
     /// <summary>Sends SIGTERM, waits for the process to exit, and returns its exit code.</summary>
     public Task<int> Stop(CancellationToken cancellationToken)
     {
-        Signals.Send(ProcessId, Product == Product.Granary ? GranaryProgram.StopSignal : Signals.Terminate);
+        _process?.Stop();
         return Ended("SIGTERM", cancellationToken);
     }
 
@@ -221,16 +217,12 @@ public sealed class Server : IAsyncDisposable
         deadline.CancelAfter(StopDeadline);
         try
         {
-            await process.WaitForExitAsync(deadline.Token);
+            return await Reap(process, deadline.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new TimeoutException($"{Product} still runs {StopDeadline.TotalSeconds} s after {cause}. Its log:\n{Log}");
         }
-
-        var exitCode = process.ExitCode;
-        Forget(process);
-        return exitCode;
     }
 
     /// <exception cref="InvalidOperationException">
@@ -253,9 +245,18 @@ public sealed class Server : IAsyncDisposable
         }
 
         Channel.Dispose();
-        await Kill(CancellationToken.None);
+        await Discard();
         Directory.Delete(_home, recursive: true);
     }
+
+    // Refused also in a run without a host, so that the native pass finds a test that would fail in one.
+    private ChildServer? Child => _canBeHosted
+        ? throw new InvalidOperationException("This test needs a process: mark it with [Trait(Tier.Name, Tier.Native)] or [OwnProcesses].")
+        : (ChildServer?)_process;
+
+    private bool CanBeHosted =>
+        Product == Product.Granary && HostedProgram.SuitsTest && Program is null && Launcher.Length == 0 && Variables.Count == 0
+        && !_flags.Any(static flag => ProcessFlags.Any(flag.Contains));
 
     // The database shared by all tests, if this server keeps its log there.
     private Task<string?> Database =>
@@ -294,7 +295,7 @@ public sealed class Server : IAsyncDisposable
         return _companions.Select(static companion => companion.Address);
     }
 
-    private async Task<Process> Spawn(Action<string> onLine)
+    private async Task<IRunningServer> Spawn(bool canBeHosted, Action<string> onLine)
     {
         if (_process is not null)
         {
@@ -307,14 +308,23 @@ public sealed class Server : IAsyncDisposable
         }
 
         _namedStore ??= NamedStoreEndpoint.Of(this);
-        var process = new Process { StartInfo = StartInfo(await Database) };
-        void Keep(object sender, DataReceivedEventArgs line)
+        var start = StartInfo(await Database);
+        _canBeHosted = canBeHosted;
+        if (canBeHosted && HostedProgram.HasHost)
         {
-            if (line.Data is not { } text)
-            {
-                return;
-            }
+            return _process = HostedProgram.StartServer(start.ArgumentList, Keep);
+        }
 
+        if (Product == Product.Etcd)
+        {
+            return _process = new ChildServer(start, Signals.Terminate, Keep);
+        }
+
+        RunJournal.AddStart("process");
+        return _process = new ChildServer(start, GranaryProgram.StopSignal, Keep);
+
+        void Keep(string text)
+        {
             if (LackWords.Any(words => text.Contains(words, StringComparison.Ordinal)))
             {
                 _lack ??= text;
@@ -329,15 +339,6 @@ public sealed class Server : IAsyncDisposable
             OnLogLine?.Invoke(text);
             onLine(text);
         }
-
-        process.OutputDataReceived += Keep;
-        process.ErrorDataReceived += Keep;
-        process.Start();
-        Running.TryAdd(process, 0);
-        _process = process;
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
-        return process;
     }
 
     private ProcessStartInfo StartInfo(string? database)
@@ -398,10 +399,20 @@ public sealed class Server : IAsyncDisposable
         return start;
     }
 
-    private void Forget(Process process)
+    private async Task Discard()
     {
-        Running.TryRemove(process, out _);
+        if (_process is { } process)
+        {
+            process.Discard();
+            await Ended("the end of its test", CancellationToken.None);
+        }
+    }
+
+    private async Task<int> Reap(IRunningServer process, CancellationToken cancellationToken)
+    {
+        var exitCode = await process.WaitForExit(cancellationToken);
         process.Dispose();
         _process = null;
+        return exitCode;
     }
 }

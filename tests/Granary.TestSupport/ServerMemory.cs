@@ -23,11 +23,12 @@ public static class ServerMemory
     /// <summary>The peak resident bytes since <see cref="ForgetPeak"/>.</summary>
     public static long Peak(Server server) => Read(server, "VmHWM");
 
-    public static void ForgetPeak(Server server) => File.WriteAllText($"/proc/{server.ProcessId}/clear_refs", "5");
+    public static void ForgetPeak(Server server) => File.WriteAllText($"{server.ProcessDirectory}/clear_refs", "5");
 
     private static long Read(Server server, string name)
     {
-        var line = File.ReadLines($"/proc/{server.ProcessId}/status").Single(line => line.StartsWith(name + ":", StringComparison.Ordinal));
+        var line = File.ReadLines($"{server.ProcessDirectory}/status")
+            .Single(line => line.StartsWith(name + ":", StringComparison.Ordinal));
         return long.Parse(line.Split(' ', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)[^2].Trim(), CultureInfo.InvariantCulture) << 10;
     }
 }

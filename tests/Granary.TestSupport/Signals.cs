@@ -14,11 +14,11 @@ public static class Signals
 
     public const int Terminate = 15;
 
-    /// <summary>SIGCONT on Linux.</summary>
-    public const int Continue = 18;
+    /// <summary>SIGCONT.</summary>
+    public static readonly int Continue = OperatingSystem.IsMacOS() ? 19 : 18;
 
-    /// <summary>SIGSTOP on Linux, which a process cannot catch.</summary>
-    public const int StandStill = 19;
+    /// <summary>SIGSTOP, which a process cannot catch.</summary>
+    public static readonly int StandStill = OperatingSystem.IsMacOS() ? 17 : 19;
 
     // ESRCH on Linux.
     private const int NoSuchProcess = 3;
@@ -48,6 +48,17 @@ public static class Signals
 
         return false;
     }
+
+    /// <summary>A shell's background job ignores SIGINT and SIGQUIT, and the programs that tests interrupt would inherit that.</summary>
+    internal static void StopIgnoringInterrupts()
+    {
+        const nint DefaultAction = 0;
+        _ = SetAction(Interrupt, DefaultAction);
+        _ = SetAction(Quit, DefaultAction);
+    }
+
+    [DllImport("libc", EntryPoint = "signal")]
+    private static extern nint SetAction(int signal, nint action);
 
     [DllImport("libc", EntryPoint = "kill", SetLastError = true)]
     private static extern int SendSignal(int processId, int signal);

@@ -25,7 +25,7 @@ public sealed class SlowFlushes : IAsyncDisposable
             : ["-p", string.Join(',', ProcessThreads.IdsOf(server.ProcessId, thread))];
         var inject = $"inject={Calls}:delay_enter={(long)delay.TotalMicroseconds}{(isOnce ? ":when=1" : "")}";
         var flushes = new SlowFlushes(Tool.Start(
-            await Repository.Tool("get-strace", cancellationToken), [.. targets, "-e", $"trace={Calls}", "-e", inject, "-o", "/dev/null"]));
+            Needs.Use(Need.Strace), [.. targets, "-e", $"trace={Calls}", "-e", inject, "-o", "/dev/null"]));
         var line = await flushes._strace.StandardError.ReadLineAsync(CancellationToken.None);
         if (line?.Contains(" attached", StringComparison.Ordinal) is not true)
         {

@@ -20,6 +20,7 @@ public sealed class SmallDisk : IDisposable
     /// <exception cref="InvalidOperationException">The file system could not be mounted.</exception>
     public static SmallDisk Over(string directory, int mebibytes)
     {
+        Needs.Use(Need.Mounts);
         if (Mount("tmpfs", directory, "tmpfs", 0, $"size={mebibytes}m") != 0)
         {
             throw new InvalidOperationException($"no tmpfs could be mounted, which takes root's rights: {Marshal.GetLastPInvokeErrorMessage()}");

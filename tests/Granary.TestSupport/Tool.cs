@@ -16,8 +16,12 @@ public sealed record Tool(int ExitCode, string Output, string Error)
 
     public string All => Output + Error;
 
-    public static Task<Tool> Granary(CancellationToken cancellationToken, params string[] arguments) =>
-        End(StartGranary(arguments), cancellationToken);
+    /// <summary>Runs a command, in the shared host if possible. A command line that could start a server always gets a process.</summary>
+    public static Task<Tool> Granary(CancellationToken cancellationToken, params string[] arguments)
+    {
+        var isHosted = HostedProgram.HasHost && HostedProgram.SuitsTest && arguments is [not ("serve" or ['-', ..]), ..];
+        return isHosted ? HostedProgram.RunCommand(arguments, cancellationToken) : End(StartGranary(arguments), cancellationToken);
+    }
 
     public static Task<Tool> Etcdctl(Server server, CancellationToken cancellationToken, params string[] arguments) =>
         End(StartEtcdctl(server, arguments), cancellationToken);
@@ -32,6 +36,13 @@ public sealed record Tool(int ExitCode, string Output, string Error)
 
     public static Task<Tool> Etcdutl(CancellationToken cancellationToken, params string[] arguments) =>
         End(Start(EtcdBinaries.Etcdutl, arguments), cancellationToken);
+
+    /// <summary>Runs a script in <c>tests</c> that builds a program, and returns the program's path.</summary>
+    public static async Task<string> Build(string script, CancellationToken cancellationToken, params string[] arguments)
+    {
+        var build = await End(Start(Path.Combine(Repository.Root, "tests", script), arguments), cancellationToken);
+        return build.ExitCode == 0 ? build.Output.Trim() : throw new InvalidOperationException($"{script}: {build.Error}");
+    }
 
     /// <summary>Starts the granary command. The caller must read its output streams.</summary>
     public static Process StartGranary(params string[] arguments) => StartGranary([], arguments);
@@ -60,6 +71,11 @@ public sealed record Tool(int ExitCode, string Output, string Error)
         foreach (var (name, value) in environment)
         {
             start.Environment[name] = value;
+        }
+
+        if (GranaryProgram.IsIn([program, .. arguments]))
+        {
+            RunJournal.AddStart("process");
         }
 
         return Process.Start(start)!;

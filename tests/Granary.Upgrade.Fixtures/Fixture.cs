@@ -21,6 +21,7 @@ public sealed record Fixture(string Release, string Name)
     public const string Postgres = "postgres";
     public const string Raft = "raft";
     public const string Witness = "witness";
+    public const string Stores = "stores";
     public const string Backup = "backup";
     public const string EncryptedBackup = "encrypted-backup";
 

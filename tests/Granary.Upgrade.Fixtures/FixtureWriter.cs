@@ -28,6 +28,8 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         .. _hasCheckpoints ? ["--feature-gates=LeaseCheckpoint=true"] : Array.Empty<string>(),
     ];
 
+    private string[] ClusterFlags => [.. WorkloadFlags, "--bcrypt-cost=4"];
+
     public static async Task WriteAll(string commit, CancellationToken cancellationToken)
     {
         // The first release has no auth API, so users and roles come from a restored etcd snapshot.
@@ -66,6 +68,12 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         if (_hasCheckpoints)
         {
             await WriteBlobs();
+        }
+
+        if (help.Contains("--max-stores", StringComparison.Ordinal))
+        {
+            await using var cluster = await FixtureCluster.Prepare(Fixture.Stores, cancellationToken, ClusterFlags);
+            Save(Fixture.Stores, cluster.Home, await FixtureStoresWriter.Write(cluster, cancellationToken));
         }
     }
 
@@ -142,7 +150,7 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         var content = await Record(server, server.Channel.CreateCallInvoker());
         await server.Stop(cancellationToken);
 
-        var program = Path.Combine(await Repository.Tool("get-postgres", cancellationToken), "pg_dump");
+        var program = Path.Combine(Needs.Use(Need.Postgres), "pg_dump");
         var dump = Require(await Tool.End(
             Tool.Start(program, ["--host=127.0.0.1", $"--port={database.Port}", "--username=granary", "--schema=granary", "--no-owner", "--inserts", "postgres"]),
             cancellationToken));
@@ -155,7 +163,7 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
     /// <summary>All members are killed. The last writes are only in the journals of the first and the third.</summary>
     private async Task WriteRaft(string name)
     {
-        await using var cluster = await FixtureCluster.Prepare(name, cancellationToken, [.. WorkloadFlags, "--bcrypt-cost=4"]);
+        await using var cluster = await FixtureCluster.Prepare(name, cancellationToken, ClusterFlags);
         var (first, second, third) = (cluster.Members[0], cluster.Members[1], cluster.Members[2]);
         await Task.WhenAll(cluster.Members.Select(member => member.StartAgain(cancellationToken)));
         var workload = new Workload(first.Channel.CreateCallInvoker(), cancellationToken);

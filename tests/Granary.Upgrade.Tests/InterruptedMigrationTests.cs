@@ -83,6 +83,7 @@ public sealed class InterruptedMigrationTests(ObservedMigration observed) : ICla
     [InlineData(Copying, false)]
     [InlineData("Migration: replacing the old store.", false)]
     [InlineData(Copying, true)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_server_that_is_killed_or_terminated_while_migrating_finishes_at_the_next_start(string report, bool isTerminated)
     {
         await using var data = DataCopy.Of(DataCopy.Format1Killed);
@@ -111,6 +112,7 @@ public sealed class InterruptedMigrationTests(ObservedMigration observed) : ICla
     }
 
     [Fact]
+    [Needs(Need.Mounts)]
     public async Task A_disk_that_is_too_small_or_fills_up_is_reported_with_the_remedy()
     {
         await using var data = new DataCopy();

@@ -116,6 +116,7 @@ public sealed class RefusalTests
     }
 
     [Fact]
+    [Needs(Need.Mounts)]
     public async Task A_store_that_is_a_mount_point_is_refused_before_it_is_copied()
     {
         await using var data = DataCopy.Of(DataCopy.Format1Killed);

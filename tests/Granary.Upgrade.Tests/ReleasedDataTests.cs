@@ -17,6 +17,8 @@ public sealed class ReleasedDataTests
 
     public static TheoryData<string, string> Clusters => Named(Fixture.Raft, Fixture.Witness);
 
+    public static TheoryData<string, string> Stores => Named(Fixture.Stores);
+
     public static TheoryData<string, string> Backups => Named(Fixture.Backup, Fixture.EncryptedBackup);
 
     [Theory]
@@ -81,7 +83,36 @@ public sealed class ReleasedDataTests
     }
 
     [Theory]
+    [MemberData(nameof(Stores))]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task Named_stores_are_served_restored_and_undeleted_whole(string release, string name)
+    {
+        var fixture = new Fixture(release, name);
+        await using var cluster = await FixtureCluster.Prepare(name, Cancellation);
+        fixture.ExtractTo(cluster.Home);
+        var stores = new FixtureStores(cluster, Cancellation);
+        await stores.Start();
+
+        Assert.Equal(Expected("default"), await stores.ReadDefault());
+        Assert.Equal(Expected("backup of live"), await stores.ReadBackup(FixtureStores.Live));
+        Assert.Equal(Expected("backup of deleted"), await stores.ReadBackup(FixtureStores.Deleted));
+        await stores.Command("undelete", FixtureStores.Deleted);
+        for (var member = 0; member < cluster.Members.Count; member++)
+        {
+            Assert.Equal(Expected("live"), await stores.Read(FixtureStores.Live, member));
+            Assert.Equal(Expected("deleted"), await stores.Read(FixtureStores.Deleted, member));
+        }
+
+        using var live = FixtureStores.Connect(FixtureStores.Live);
+        await Write(live.CreateCallInvoker(), isAuthenticated: false);
+
+        IEnumerable<string> Expected(string source) =>
+            fixture.ExpectedContent().Where(line => line.StartsWith($"{source}: ", StringComparison.Ordinal));
+    }
+
+    [Theory]
     [MemberData(nameof(Backups))]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_backup_is_verified_and_restored_whole(string release, string name)
     {
         var fixture = new Fixture(release, name);
@@ -136,8 +167,28 @@ public sealed class ReleasedDataTests
         Assert.Equal(FixtureFlags.RangeSplits, string.Join(',', Enumerable.Range(1, ranges.Count - 1).Select(i => ranges.StartAt(i).ToStringUtf8())));
     }
 
-    private static TheoryData<string, string> Named(params string[] names) =>
-        [.. Fixture.All.Where(fixture => names.Contains(fixture.Name)).Select(static fixture => (fixture.Release, fixture.Name))];
+    // The quick tier opens the last release, and leaves the earlier ones to the native pass, so that it does not grow with each release.
+    private static TheoryData<string, string> Named(params string[] names)
+    {
+        TheoryData<string, string> rows = [];
+        foreach (var fixture in Fixture.All.Where(fixture => names.Contains(fixture.Name)))
+        {
+            var row = new TheoryDataRow<string, string>(fixture.Release, fixture.Name);
+            if (!fixture.Release.EndsWith(Releases.Last, StringComparison.Ordinal))
+            {
+                row.WithTrait(Tier.Name, Tier.Native);
+            }
+
+            if (fixture.Name == Fixture.Postgres)
+            {
+                row.WithTrait(NeedsAttribute.Trait, nameof(Need.Postgres));
+            }
+
+            rows.Add(row);
+        }
+
+        return rows;
+    }
 
     private static Task<List<string>> ReadAll(CallInvoker server) => new Content(server, Cancellation).ReadAll();
 

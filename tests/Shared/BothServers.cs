@@ -10,16 +10,25 @@ public sealed class BothServers : IAsyncLifetime
     private readonly Dictionary<Product, Server> _servers = [];
     private int _number;
 
-    public Server Of(Product product) => _servers[product];
+    public Server Of(Product product)
+    {
+        if (product == Product.Etcd)
+        {
+            Needs.Use(Need.Etcd);
+        }
+
+        return _servers[product];
+    }
 
     /// <summary>Returns a unique key prefix for a test.</summary>
     public string NewPrefix() => $"test-{Interlocked.Increment(ref _number)}/";
 
     public async ValueTask InitializeAsync()
     {
-        foreach (var product in Enum.GetValues<Product>())
+        _servers.Add(Product.Granary, await Server.Start(Product.Granary, CancellationToken.None));
+        if (Needs.IsMet(Need.Etcd))
         {
-            _servers.Add(product, await Server.Start(product, CancellationToken.None));
+            _servers.Add(Product.Etcd, await Server.Start(Product.Etcd, CancellationToken.None, "--unsafe-no-fsync"));
         }
     }
 

@@ -13,7 +13,7 @@ internal sealed class FailingFlush : IAsyncDisposable
     public static async Task<FailingFlush> Begin(Server server, CancellationToken cancellationToken, string call = "fdatasync")
     {
         var strace = Tool.Start(
-            await Repository.Tool("get-strace", cancellationToken),
+            Needs.Use(Need.Strace),
             ["-f", "-p", $"{server.ProcessId}", "-e", $"trace={call}", "-e", $"inject={call}:error=EIO", "-o", "/dev/null"]);
         var failing = new FailingFlush(strace);
         try
@@ -34,9 +34,9 @@ internal sealed class FailingFlush : IAsyncDisposable
     /// strace stops a new thread at every system call until its first traced one, so set_robust_list, which each thread calls at its start,
     /// is traced too. Otherwise a garbage collection can livelock: its next suspension signal arrives during the return from the last.
     /// </remarks>
-    public static async Task<string[]> Launcher(string path, CancellationToken cancellationToken, string error = "EIO") =>
+    public static string[] Launcher(string path, string error = "EIO") =>
     [
-        await Repository.Tool("get-strace", cancellationToken), "-D", "-f", "--seccomp-bpf", "-qqq", "-o", "/dev/null", "-P", path,
+        Needs.Use(Need.Strace), "-D", "-f", "--seccomp-bpf", "-qqq", "-o", "/dev/null", "-P", path,
         "-e", "trace=fsync,fdatasync,set_robust_list", "-e", $"inject=fsync,fdatasync:error={error}",
     ];
 

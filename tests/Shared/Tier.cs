@@ -9,7 +9,7 @@ internal static class Tier
     /// <summary>Only the full tier runs the test.</summary>
     public const string Full = "full";
 
-    /// <summary>The full tier and CI's pass on the native server (<c>tests/run --native</c>) run the test. On the runtime its server starts cost too much.</summary>
+    /// <summary>The full tier and CI's pass on the native server run the test. On the runtime its processes cost too much.</summary>
     public const string Native = "native";
 
     private const string Variable = "GRANARY_TEST_TIER";

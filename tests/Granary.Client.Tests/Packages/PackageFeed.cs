@@ -9,8 +9,16 @@ public sealed class PackageFeed : IAsyncLifetime
 
     public string Folder { get; } = Directory.CreateTempSubdirectory("granary-feed-").FullName;
 
-    public async ValueTask InitializeAsync() =>
+    public async ValueTask InitializeAsync()
+    {
+        // Only the full tier has built the libraries for .NET 8. A build within dotnet pack would replace programs that are running.
+        if (!Tier.IsFull)
+        {
+            await Run(Repository.Root, "dotnet", "build", "Actors.sln", "-c", "Release", "-nodeReuse:false");
+        }
+
         await Run(Repository.Root, "dotnet", "pack", "Actors.sln", "-c", "Release", "--no-build", "-o", Folder, "-p:MinVerSkip=true", $"-p:Version={Version}");
+    }
 
     public ValueTask DisposeAsync()
     {

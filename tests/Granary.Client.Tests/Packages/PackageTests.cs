@@ -33,6 +33,10 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     {
         var folder = Path.Combine(feed.Folder, "tool");
         await PackageFeed.Run(feed.Folder, "dotnet", "tool", "install", "granary", "--tool-path", folder, "--source", feed.Folder, "--version", PackageFeed.Version);
+
+        // A development build has RocksDB only for this machine.
+        Assert.NotEmpty(Directory.GetFiles(folder, "rocksdb.dll", SearchOption.AllDirectories));
+        Assert.NotEmpty(Directory.GetFiles(folder, "librocksdb.dylib", SearchOption.AllDirectories));
         await using var server = Server.NotStarted(Product.Granary);
         server.Program = Path.Combine(folder, "granary");
         await server.StartAgain(Cancellation);
@@ -44,9 +48,10 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     [InlineData("net10.0", null)]
     [InlineData("net10.0", "PublishAot")]
     [InlineData("net8.0", "SelfContained")]
+    [Needs(Need.Etcd, Need.Linker)]
     public async Task The_example_of_the_client_prints_its_results(string framework, string? publishing)
     {
-        await Repository.Tool("get-linker", Cancellation);
+        Needs.Use(Need.Linker);
         using var project = new ExampleProject(feed, framework, "Granary.Client");
         var program = await (publishing is null ? project.Build() : project.Publish(publishing));
         foreach (var product in Enum.GetValues<Product>())

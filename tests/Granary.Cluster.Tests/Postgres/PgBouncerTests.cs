@@ -4,6 +4,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>A cluster behind PgBouncer works in both pool modes, and leaves nothing in the sessions that other clients share.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.PgBouncer, Need.Postgres)]
 public sealed class PgBouncerTests : PostgresTest
 {
     [Theory]
@@ -32,7 +33,7 @@ public sealed class PgBouncerTests : PostgresTest
             Cancellation);
         await Unprivileged.Own(directory, Cancellation);
         await using var pooler = new Daemon(
-            Unprivileged.Start(await Repository.Tool("get-pgbouncer", Cancellation), [Path.Combine(directory, "pgbouncer.ini")]));
+            Unprivileged.Start(Needs.Use(Need.PgBouncer), [Path.Combine(directory, "pgbouncer.ini")]));
 
         const string Flag = "--postgres-snapshot-bytes=500000";
         var first = await Leader(port, Flag);

@@ -6,6 +6,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Leadership, leases and membership depend on elapsed time, and are unaffected when the wall clock is changed.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Faketime, Need.Postgres)]
 public sealed class PostgresClockTests : PostgresTest
 {
     private const long TtlSeconds = 120;

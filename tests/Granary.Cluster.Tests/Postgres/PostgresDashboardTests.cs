@@ -5,6 +5,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>The Orleans dashboard in a cluster.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Postgres)]
 public sealed class PostgresDashboardTests : PostgresTest
 {
     private const string Enabled = "--enable-grain-dashboard";

@@ -4,6 +4,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>When one member's disk is full, the others continue, and so do that member's clients where possible.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Mounts, Need.Postgres)]
 public sealed class PostgresDiskTests : PostgresTest
 {
     private const int Mebibytes = 300;

@@ -6,6 +6,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>When a leader is killed, another member takes over, and no acknowledged write is lost.</summary>
+[Needs(Need.Postgres)]
 public sealed class PostgresFailoverTests : PostgresTest
 {
     private const int Rounds = 4;
@@ -87,6 +88,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Every_server_serves_and_watches_on_a_survivor_continue_without_a_gap_when_the_leader_is_killed()
     {
         var leader = await Leader();

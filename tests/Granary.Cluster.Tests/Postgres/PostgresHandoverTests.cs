@@ -4,6 +4,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Planned changes: a leadership transfer, a rolling restart and the removal of a member.</summary>
+[Needs(Need.Postgres)]
 public sealed class PostgresHandoverTests : PostgresTest
 {
     [Fact]

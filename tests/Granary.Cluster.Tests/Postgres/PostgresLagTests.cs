@@ -2,6 +2,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>A follower that lags until the database has dropped its next record.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Linux, Need.Postgres)]
 public sealed class PostgresLagTests : GroupTest
 {
     [Fact]

@@ -5,9 +5,11 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Members that are added before they are started, and learners, which replicate but never become the leader.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Postgres)]
 public sealed class PostgresMemberTests : PostgresTest
 {
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task An_added_member_is_the_process_that_starts_with_its_URL()
     {
         var first = await Leader();
@@ -70,6 +72,7 @@ public sealed class PostgresMemberTests : PostgresTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_learner_serves_calls_that_need_no_leader_and_can_be_the_leader_only_after_its_promotion()
     {
         var first = await Leader();

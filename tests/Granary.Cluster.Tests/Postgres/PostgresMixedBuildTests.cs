@@ -7,6 +7,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>A native server and a server on the .NET runtime, such as an embedded one, interoperate in one cluster.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Postgres)]
 public sealed class PostgresMixedBuildTests : PostgresTest
 {
     private static readonly ByteString Key = ByteString.CopyFromUtf8("a");

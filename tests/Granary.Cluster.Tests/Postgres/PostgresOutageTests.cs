@@ -7,6 +7,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Failovers of the database, outages, changed passwords and changed addresses.</summary>
 /// <remarks>The time limits only separate these cases from the minutes of a retry loop that does not end. They are not measurements.</remarks>
+[Needs(Need.Postgres)]
 public sealed class PostgresOutageTests : PostgresTest
 {
     private static readonly TimeSpan Prompt = TimeSpan.FromSeconds(30);

@@ -6,6 +6,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Traffic between members: encryption, peer authentication, and what each member knows about the others' clients.</summary>
+[Needs(Need.Postgres)]
 public sealed class PostgresPeerTests : PostgresTest
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-peers-").FullName;

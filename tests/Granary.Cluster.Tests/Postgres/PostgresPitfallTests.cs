@@ -8,6 +8,7 @@ namespace Granary.Cluster.Tests.Postgres;
 /// <see cref="PostgresStaleReadTests"/>, and consecutive snapshot transfers (18055) in <see cref="PostgresTroubleTests"/>.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Postgres)]
 public sealed class PostgresPitfallTests : PostgresTest
 {
     private const int Members = 3;

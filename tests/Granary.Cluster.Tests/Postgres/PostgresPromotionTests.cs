@@ -8,6 +8,7 @@ namespace Granary.Cluster.Tests.Postgres;
 /// When the primary of a database with a synchronous standby dies, members find the new primary, and no acknowledged write is lost.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Postgres)]
 public sealed class PostgresPromotionTests : PostgresTest
 {
     private const int Writers = 8;

@@ -6,6 +6,7 @@ namespace Granary.Cluster.Tests.Postgres;
 /// A cluster that starts from a restored snapshot: the first member starts on the restored directory, and the others on empty ones.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd, Need.Postgres)]
 public sealed class PostgresRestoreTests : PostgresTest
 {
     // So that filling the database takes long enough to be interrupted.

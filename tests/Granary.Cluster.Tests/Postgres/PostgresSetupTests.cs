@@ -4,6 +4,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Databases as their administrators set them up.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Postgres)]
 public sealed class PostgresSetupTests : PostgresTest
 {
     [Fact]

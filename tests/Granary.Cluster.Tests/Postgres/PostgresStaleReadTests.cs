@@ -3,6 +3,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>No member serves stale data, even a leader that has not noticed its successor.</summary>
+[Needs(Need.Postgres)]
 public sealed class PostgresStaleReadTests : PostgresTest
 {
     [Fact]

@@ -7,6 +7,7 @@ namespace Granary.Cluster.Tests.Postgres;
 /// <summary>
 /// When the database is down, slow or unreachable, acknowledged writes stay, nothing is written twice, and no stale data is returned.
 /// </summary>
+[Needs(Need.Postgres)]
 public sealed class PostgresTroubleTests : PostgresTest
 {
     private const int Cuts = 20;

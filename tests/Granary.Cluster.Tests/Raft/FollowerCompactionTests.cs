@@ -10,6 +10,7 @@ public sealed class FollowerCompactionTests : RaftTest
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task The_follower_responds_after_its_own_removal_also_if_the_revision_is_already_compacted(Product product)
     {
         var group = NewGroup(product);

@@ -10,6 +10,7 @@ public sealed class GrowthTests : RaftTest
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Needs(Need.Etcd)]
     public async Task No_write_fails_and_no_watch_closes(bool usesPeerTls)
     {
         var group = await Found(1, usesPeerTls ? [Server.SecurePeers, "--peer-auto-tls"] : []);
@@ -53,6 +54,7 @@ public sealed class GrowthTests : RaftTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_token_stays_valid_and_a_lease_still_expires()
     {
         var first = (await Found(1, "--bcrypt-cost=4")).Servers[0];
@@ -70,6 +72,7 @@ public sealed class GrowthTests : RaftTest
     }
 
     [Fact]
+    [Needs(Need.Linux)]
     public async Task A_server_whose_silo_has_another_address_grows_through_a_restart()
     {
         var group = NewGroup();

@@ -3,9 +3,11 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Raft;
 
 /// <summary>Calls with a token at a follower that has not applied the latest changes to authentication.</summary>
+[Needs(Need.Etcd, Need.Linux)]
 public sealed class LaggingAuthTests : RaftTest
 {
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_follower_does_not_ignore_a_token_before_it_learns_that_authentication_is_enabled()
     {
         var group = await Found(3, "--bcrypt-cost=4");

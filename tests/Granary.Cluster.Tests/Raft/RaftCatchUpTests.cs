@@ -79,6 +79,7 @@ public sealed class RaftCatchUpTests : RaftTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Across_a_snapshot_a_watch_resumes_from_history_or_is_canceled_as_compacted()
     {
         var group = await Found(3, SmallLog);

@@ -6,6 +6,7 @@ namespace Granary.Cluster.Tests.Raft;
 public sealed class RaftFailoverTests : RaftTest
 {
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Three_members_form_a_cluster_and_keep_writes_when_the_leader_or_all_are_killed()
     {
         var group = await Found(3);
@@ -47,6 +48,7 @@ public sealed class RaftFailoverTests : RaftTest
     // No election can start by a timeout within this test, so each new leader has been handed its leadership.
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task Leadership_moves_on_request_and_at_a_shutdown_without_the_election_timeout()
     {
         var group = await Found(3, "--election-timeout=50000");
@@ -63,6 +65,7 @@ public sealed class RaftFailoverTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd, Need.Linux)]
     public async Task An_isolated_leader_serves_no_stale_read_and_returns_without_exiting()
     {
         // The dashboard's grains must fail over.
@@ -103,6 +106,7 @@ public sealed class RaftFailoverTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd, Need.Linux)]
     public async Task A_leader_that_is_paused_until_another_is_elected_has_lost_its_lease_and_continues_as_a_follower()
     {
         var (group, leader) = await FoundWithLingeringLeader("--leader-lease-reads");
@@ -122,6 +126,7 @@ public sealed class RaftFailoverTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd, Need.Linux)]
     public async Task The_leader_lease_ends_with_the_shorter_election_timeout_of_the_followers()
     {
         var (group, leader) = await FoundWithLingeringLeader("--leader-lease-reads");
@@ -132,6 +137,7 @@ public sealed class RaftFailoverTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task Founders_get_the_IDs_that_etcd_derives_from_the_same_flags()
     {
         var etcd = NewGroup(Product.Etcd, "--initial-cluster-token=blue", "--election-timeout=1000");

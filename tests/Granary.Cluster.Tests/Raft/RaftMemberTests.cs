@@ -8,6 +8,7 @@ public sealed class RaftMemberTests : RaftTest
 {
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task A_single_server_grows_into_a_cluster_as_kubeadm_does_it()
     {
         var group = await Found(1);
@@ -49,6 +50,7 @@ public sealed class RaftMemberTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_removed_leader_exits_and_stays_out_until_it_is_added_again()
     {
         var group = await Found(3);
@@ -118,6 +120,7 @@ public sealed class RaftMemberTests : RaftTest
     [Trait(Tier.Name, Tier.Full)]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Needs(Need.Etcd)]
     public async Task Changes_that_endanger_the_quorum_get_the_errors_of_etcd(Product product)
     {
         var group = NewGroup(product);
@@ -146,6 +149,7 @@ public sealed class RaftMemberTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_member_moves_to_another_peer_URL_after_an_update()
     {
         var group = await Found(3, "--strict-reconfig-check=false");

@@ -49,6 +49,7 @@ public sealed class RaftPeerTests : RaftTest
 
     // Each member gets a mount namespace with the test's hosts file, which requires root.
     [Fact]
+    [Needs(Need.Mounts)]
     public async Task Names_may_resolve_late_and_change()
     {
         var group = NewGroup();

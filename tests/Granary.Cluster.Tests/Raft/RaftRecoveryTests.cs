@@ -30,6 +30,7 @@ public sealed class RaftRecoveryTests : RaftTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_snapshot_is_restored_into_three_members_and_one_with_other_data_is_rejected()
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);

@@ -6,6 +6,7 @@ public sealed class ReadReplicaTests : RaftTest
 {
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task A_replica_adds_itself_and_serves_every_call_through_a_leader_change()
     {
         var group = await Found(3);
@@ -37,6 +38,7 @@ public sealed class ReadReplicaTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task Replicas_that_are_down_do_not_stop_writes_and_return_with_or_without_their_data()
     {
         var group = await Found(1, "--engine=raft");
@@ -64,6 +66,7 @@ public sealed class ReadReplicaTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_single_server_gets_a_replica_through_a_learner_which_can_be_promoted()
     {
         var group = await Found(1);

@@ -32,6 +32,7 @@ public sealed class WitnessTests : RaftTest
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Needs(Need.Etcd)]
     public async Task A_filling_log_warns_and_then_stops_writes_until_the_member_returns_or_is_removed(bool returns)
     {
         var (_, leader, lagging, _) = await Start(SmallWitnessLog);
@@ -59,6 +60,7 @@ public sealed class WitnessTests : RaftTest
     }
 
     [Fact]
+    [Needs(Need.History)]
     public async Task A_full_witness_stops_acknowledging_a_leader_that_ignores_its_limit()
     {
         var (_, leader, lagging, _) = await Start(await Releases.Program(Releases.BeforeVersion3, Cancellation), [SmallWitnessLog]);
@@ -83,6 +85,7 @@ public sealed class WitnessTests : RaftTest
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_learner_that_is_down_does_not_fill_the_log()
     {
         var (group, leader, _, _) = await Start(SmallWitnessLog);

@@ -56,6 +56,7 @@ public sealed class StoreIsolationTests : StoreTest
     [Theory, Trait(Tier.Name, Tier.Native)]
     [InlineData("simple")]
     [InlineData("jwt,sign-method=HS256,priv-key=secret")]
+    [Needs(Need.Etcd)]
     public async Task A_token_opens_only_the_store_that_issued_it(string tokens)
     {
         var server = NewGroup($"--auth-token={tokens}", "--bcrypt-cost=4", "--audit-log=stderr").Prepare(1)[0];
@@ -113,6 +114,7 @@ public sealed class StoreIsolationTests : StoreTest
     }
 
     [Fact, Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Linux)]
     public async Task A_flood_or_a_cold_list_causes_no_election_in_another_store()
     {
         await Found(3);

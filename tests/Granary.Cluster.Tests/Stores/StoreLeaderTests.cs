@@ -21,6 +21,7 @@ public sealed class StoreLeaderTests : StoreTest
     }
 
     [Fact]
+    [Needs(Need.Strace)]
     public async Task A_leadership_returns_after_a_slow_disk_but_not_during_it()
     {
         var (paused, slow) = await CreateTwoStores();

@@ -96,6 +96,7 @@ public sealed class StoreLifecycleTests : StoreTest
     }
 
     [Fact]
+    [Needs(Need.Linux)]
     public async Task Creating_and_deleting_stores_leaks_no_threads_files_or_memory()
     {
         const int Concurrent = 4;
@@ -145,8 +146,8 @@ public sealed class StoreLifecycleTests : StoreTest
         await Task.Delay(TimeSpan.FromSeconds(1), Cancellation);
         var server = Members[0];
         return (
-            Directory.GetDirectories($"/proc/{server.ProcessId}/task").Length,
-            Directory.GetFileSystemEntries($"/proc/{server.ProcessId}/fd").Length,
+            Directory.GetDirectories($"{server.ProcessDirectory}/task").Length,
+            Directory.GetFileSystemEntries($"{server.ProcessDirectory}/fd").Length,
             ServerMemory.Anonymous(server) >> 20,
             Assert.NotNull(await RaftGroup.Metric(server, "orleans_catalog_activations", Cancellation)));
     }

@@ -7,6 +7,7 @@ namespace Granary.Cluster.Tests.Stores;
 public sealed class StoreMoveTests : StoreTest
 {
     [Fact, Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task Draining_the_leader_fails_no_call_and_closes_no_connection_at_the_members_that_stay()
     {
         await Found(4);

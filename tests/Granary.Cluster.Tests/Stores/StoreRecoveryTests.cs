@@ -109,10 +109,11 @@ public sealed class StoreRecoveryTests : StoreTest
     }
 
     [Fact]
+    [Needs(Need.History)]
     public async Task A_released_cluster_upgrades_under_load_and_has_stores_after_its_last_member()
     {
         var group = NewGroup();
-        group.Program = await Releases.Program(Releases.Last, Cancellation);
+        group.Program = await Releases.Program(Releases.BeforeVersion4, Cancellation);
         await group.Found(3, Cancellation);
         var writes = 0;
         foreach (var member in Members)

@@ -11,6 +11,7 @@ namespace Granary.Cluster.Tests.Stores;
 
 /// <summary>A TLS server name selects the store, and a certificate admits to it, also through a member without a replica.</summary>
 [Trait(Tier.Name, Tier.Native)]
+[Needs(Need.Curl)]
 public sealed class StoreRoutingTests : StoreTest
 {
     private Authority _authority = null!;
@@ -83,7 +84,7 @@ public sealed class StoreRoutingTests : StoreTest
             "--cacert", _authority.CertificateFile, "--cert", certificate, "--key", key, "--resolve", $"{opened.Authority}:127.0.0.1",
             "--header", $"Host: {new Uri(UrlOf(member, store)).Authority}", $"{opened}version",
         ];
-        var curl = await Tool.End(Tool.Start("curl", arguments), Cancellation);
+        var curl = await Tool.End(Tool.Start(Needs.Use(Need.Curl), arguments), Cancellation);
         return Enum.Parse<HttpStatusCode>(curl.Output);
     }
 

@@ -7,6 +7,7 @@ namespace Granary.Conformance.Tests.Tls;
 /// Unmodified clients (npm's etcd3, dotnet-etcd, etcd3gw) that authenticate with a certificate, and with a password over TLS.
 /// </summary>
 [Trait(Tier.Name, Tier.Native)]
+[Needs(Need.Etcd)]
 public sealed class CertificateClientTests : IDisposable
 {
     // All three clients have the same permissions: ann may use mine/.
@@ -97,9 +98,10 @@ public sealed class CertificateClientTests : IDisposable
     [Theory]
     [InlineData("")]
     [InlineData("a")]
+    [Needs(Need.NpmEtcd3)]
     public async Task Npms_etcd3_goes_alike_as_the_user_of_its_certificate_and_of_its_password(string password)
     {
-        var modules = await Repository.Tool("get-npm-package", Cancellation, "etcd3", "1.1.2");
+        var modules = Needs.Use(Need.NpmEtcd3);
         string[] client = ["-e", Npm, "ADDRESS", _authority.CertificateFile, _ann.CertificateFile, _ann.KeyFile, password];
         await Alike(
             address => Tool.Start("node", [.. client.Select(argument => argument == "ADDRESS" ? address : argument)], ("NODE_PATH", modules)),
@@ -108,9 +110,10 @@ public sealed class CertificateClientTests : IDisposable
     }
 
     [Fact]
+    [Needs(Need.Etcd3gw)]
     public async Task Etcd3gw_goes_alike_with_a_token_over_tls()
     {
-        var python = await Repository.Tool("get-etcd3gw", Cancellation);
+        var python = Needs.Use(Need.Etcd3gw);
 
         // The gateway does not derive a user from a certificate, so the certificate must have no name.
         var unnamed = _authority.Issue("");

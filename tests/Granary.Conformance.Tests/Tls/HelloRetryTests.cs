@@ -1,6 +1,7 @@
 namespace Granary.Conformance.Tests.Tls;
 
 /// <summary>TLS 1.3 handshakes in which the server asks for another key share.</summary>
+[Needs(Need.OpenSsl)]
 public sealed class HelloRetryTests : IDisposable
 {
     private const string OnlyP384 = """
@@ -22,6 +23,7 @@ public sealed class HelloRetryTests : IDisposable
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_second_client_hello_is_served_and_its_certificate_is_validated(Product product)
     {
         var authority = new Authority(_directory, "authority");

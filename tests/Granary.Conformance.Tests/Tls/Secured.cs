@@ -45,7 +45,7 @@ internal static class Secured
 
     /// <summary>Requests /version with OpenSSL's client, and returns all that it prints.</summary>
     public static async Task<string> RequestWithOpenSsl(string address, string[] options) => (await Tool.End(
-        Tool.Start("openssl", ["s_client", "-ign_eof", "-connect", new Uri(address).Authority, .. options]),
+        Tool.Start(Needs.Use(Need.OpenSsl), ["s_client", "-ign_eof", "-connect", new Uri(address).Authority, .. options]),
         Cancellation,
         "GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")).All;
 

@@ -21,6 +21,7 @@ public sealed class TlsTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Clients_are_let_in_or_kept_out_as_at_etcd_by_the_certificate_that_they_show()
     {
         var other = new Authority(Directory.CreateDirectory(Path.Combine(_directory, "other")).FullName, "other");
@@ -58,6 +59,7 @@ public sealed class TlsTests : IDisposable
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task An_intermediate_CA_is_trusted_only_for_its_own_clients()
     {
         var trusted = new Authority(_directory, "department", _authority);
@@ -98,6 +100,7 @@ public sealed class TlsTests : IDisposable
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task The_common_name_of_a_certificate_is_its_user_but_not_through_the_gateway()
     {
         var root = _authority.Issue("root");
@@ -144,6 +147,7 @@ public sealed class TlsTests : IDisposable
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Linux)]
     public async Task New_files_are_used_from_the_next_connection_on_and_broken_ones_never()
     {
         var live = Directory.CreateDirectory(Path.Combine(_directory, "live")).FullName;

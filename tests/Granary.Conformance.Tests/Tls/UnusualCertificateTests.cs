@@ -1,6 +1,7 @@
 namespace Granary.Conformance.Tests.Tls;
 
 /// <summary>Certificates from OpenSSL that Go accepts and .NET by default does not, resumed sessions, and the log of rejected clients.</summary>
+[Needs(Need.OpenSsl)]
 public sealed class UnusualCertificateTests : IDisposable
 {
     private const string ForClients = "extendedKeyUsage=clientAuth\nauthorityKeyIdentifier=none";
@@ -13,6 +14,8 @@ public sealed class UnusualCertificateTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task Clients_are_accepted_as_by_etcd_and_rejections_are_logged()
     {
         await Issue("old", issuer: null, "/CN=ca", ForIssuing, serial: 1);
@@ -67,6 +70,7 @@ public sealed class UnusualCertificateTests : IDisposable
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task A_multi_valued_subject_names_its_user()
     {
         await Issue("ca", issuer: null, "/CN=ca", ForIssuing);
@@ -195,7 +199,7 @@ public sealed class UnusualCertificateTests : IDisposable
 
     private static async Task OpenSsl(string[] arguments)
     {
-        var run = await Tool.End(Tool.Start("openssl", arguments), Cancellation);
+        var run = await Tool.End(Tool.Start(Needs.Use(Need.OpenSsl), arguments), Cancellation);
         Assert.True(run.ExitCode == 0, run.All);
     }
 

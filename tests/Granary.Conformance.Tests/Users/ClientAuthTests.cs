@@ -65,10 +65,12 @@ public sealed class ClientAuthTests(AuthPair pair) : AuthTest(pair), IClassFixtu
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd3gw)]
     public async Task A_session_of_etcd3gw_with_a_token_goes_alike()
     {
         await SetUp();
-        var python = await Repository.Tool("get-etcd3gw", Cancellation);
+        var python = Needs.Use(Need.Etcd3gw);
         var etcd = await Etcd3gwTests.Run(python, Pair.Etcd, Session);
         Assert.Contains("watched", etcd, StringComparison.Ordinal);
         Assert.Equal(etcd, await Etcd3gwTests.Run(python, Pair.Subject, Session));

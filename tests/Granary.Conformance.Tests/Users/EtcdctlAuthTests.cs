@@ -1,6 +1,7 @@
 namespace Granary.Conformance.Tests.Users;
 
 /// <summary>etcdctl's user, role and auth commands print the same output for both servers.</summary>
+[Trait(Tier.Name, Tier.Native)]
 public sealed class EtcdctlAuthTests(AuthPair pair) : AuthTest(pair), IClassFixture<AuthPair>
 {
     private static readonly string[] AsRoot = ["--user", $"root:{AuthPair.RootPassword}"];

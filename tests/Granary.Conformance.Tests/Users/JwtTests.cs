@@ -34,6 +34,7 @@ public sealed class JwtTests : IDisposable
     [InlineData("HS256")]
     [InlineData("HS512")]
     [Trait(StoreTrait.Name, StoreTrait.Default)]
+    [Needs(Need.Etcd)]
     public async Task Tokens_of_each_are_taken_by_the_other_until_a_right_changes(string method)
     {
         var (publicKey, privateKey) = Keys(method, "keys");

@@ -5,8 +5,6 @@ internal static class Chart
 {
     private const string Folder = "silo-config/helm/granary";
 
-    public static readonly Lazy<Task<string>> Program = new(static () => Repository.Tool("get-helm", CancellationToken.None));
-
     /// <summary>Runs a Helm command with the chart's directory as its last argument.</summary>
     /// <param name="command">The command and its flags.</param>
     /// <param name="values">The content of a values file.</param>
@@ -14,7 +12,7 @@ internal static class Chart
     /// <param name="directory">The chart, if it is not the current one.</param>
     public static async Task<Tool> Run(string[] command, string values, CancellationToken cancellationToken, string? directory = null) =>
         await Tool.End(
-            Tool.Start(await Program.Value, [.. command, "--values=-", directory ?? Path.Combine(Repository.Root, Folder)]),
+            Tool.Start(Needs.Use(Need.Helm), [.. command, "--values=-", directory ?? Path.Combine(Repository.Root, Folder)]),
             cancellationToken,
             values);
 

@@ -7,12 +7,14 @@ namespace Granary.Integration.Tests.Helm;
 /// <summary>Installs the chart with Helm into the real Kubernetes control plane, and runs the resulting pods as processes.</summary>
 /// <remarks>The pods share one loopback interface, so a release with several members sets <c>listenOnPodIP</c>.</remarks>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Curl, Need.Helm, Need.Kubernetes, Need.NetworkNamespaces)]
 public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, IClassFixture<SecuredStore>
 {
     // YAML, JSON, a shell and the kubelet would each change this text if it were not escaped.
     private const string AwkwardText = """a "b" 'c' \n #d $(POD_NAME) $$ {{e}} é""";
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Raft_members_form_a_cluster_with_TLS_authentication_and_backup_and_survive_a_rolling_upgrade()
     {
         const string Values = """
@@ -59,6 +61,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_declared_store_is_protected_and_outlives_its_entry_and_its_hosts_are_not_removed_unconfirmed()
     {
         const string Values = """
@@ -102,6 +105,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Read_replicas_join_an_installed_release_without_restarting_its_voters()
     {
         const string Values = "{listenOnPodIP: true, replicas: 1}";
@@ -121,6 +125,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Raft_members_are_added_removed_and_replaced_as_the_manual_describes()
     {
         const string Values = "listenOnPodIP: true";
@@ -164,6 +169,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     }
 
     [Fact]
+    [Needs(Need.Etcd, Need.Postgres)]
     public async Task PostgreSQL_members_form_a_cluster_and_authentication_is_set_up_once()
     {
         const string Values = """
@@ -205,6 +211,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_member_listens_on_all_addresses_is_monitored_and_receives_values_unchanged()
     {
         // The Prometheus Operator's definition is not available here. This one accepts any fields.
@@ -332,6 +339,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_release_of_the_first_chart_upgrades_with_its_values_and_authenticates_peers_after_a_reinstall()
     {
         const string Values = "listenOnPodIP: true";

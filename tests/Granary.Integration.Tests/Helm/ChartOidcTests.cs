@@ -4,9 +4,11 @@ using System.Text.RegularExpressions;
 namespace Granary.Integration.Tests.Helm;
 
 /// <summary>The chart's values for identity providers.</summary>
+[Needs(Need.Helm)]
 public sealed class ChartOidcTests : IntegrationTest
 {
     [Fact]
+    [Needs(Need.Curl)]
     public async Task A_server_with_the_rendered_flag_accepts_a_token_by_the_rules_of_the_rendered_Job()
     {
         using var issuer = new TestIssuer();
@@ -36,7 +38,7 @@ public sealed class ChartOidcTests : IntegrationTest
         Assert.Matches("(?s)oidc:corp:ann.*no rule matches.*authentication is disabled", await WhoAmI());
 
         // An install, and an upgrade that finds everything in place.
-        await Repository.Tool("get-curl", Cancellation);
+        Needs.Use(Need.Curl);
         for (var run = 0; run < 2; run++)
         {
             var script = Tool.Start(

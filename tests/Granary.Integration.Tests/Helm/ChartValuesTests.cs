@@ -1,6 +1,7 @@
 namespace Granary.Integration.Tests.Helm;
 
 /// <summary>What the chart accepts and refuses without a Kubernetes cluster.</summary>
+[Needs(Need.Helm)]
 public sealed class ChartValuesTests : IntegrationTest
 {
     private const string Image = "image: {repository: granary}\n";

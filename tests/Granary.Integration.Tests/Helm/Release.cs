@@ -96,7 +96,7 @@ internal sealed class Release : IAsyncDisposable
     public async Task Uninstall()
     {
         string[] command = ["uninstall", "granary", $"--kubeconfig={_kubernetes.ConfigurationFile}", $"--namespace={_namespace}"];
-        var helm = await Tool.End(Tool.Start(await Chart.Program.Value, command), Cancellation);
+        var helm = await Tool.End(Tool.Start(Needs.Use(Need.Helm), command), Cancellation);
         Assert.True(helm.ExitCode == 0, helm.All);
         await Kubelet.RunUntil(
             "the members exit", () => Task.FromResult(Kubelet.Pods.All(static pod => pod.ExitCode is not null)), Cancellation);

@@ -67,7 +67,7 @@ internal sealed class ControlPlane : IAsyncDisposable
     /// <param name="isApiOnly">Whether to start only the API server, which kubectl cannot reach then.</param>
     public static async Task<ControlPlane> Start(string[] store, CancellationToken cancellationToken, bool isApiOnly = false)
     {
-        var plane = new ControlPlane(await Repository.Tool("get-kubernetes", cancellationToken), Directory.CreateTempSubdirectory("granary-kubernetes-").FullName);
+        var plane = new ControlPlane(Needs.Use(Need.Kubernetes), Directory.CreateTempSubdirectory("granary-kubernetes-").FullName);
         try
         {
             plane._store = store;

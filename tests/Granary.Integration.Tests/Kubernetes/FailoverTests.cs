@@ -6,6 +6,7 @@ using System.Net.Http.Json;
 namespace Granary.Integration.Tests.Kubernetes;
 
 /// <summary>Kubernetes on a three-member cluster whose leader is killed.</summary>
+[Needs(Need.Kubernetes)]
 public sealed class FailoverTests : IntegrationTest
 {
     private const int Kills = 2;

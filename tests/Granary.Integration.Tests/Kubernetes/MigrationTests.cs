@@ -1,6 +1,7 @@
 namespace Granary.Integration.Tests.Kubernetes;
 
 /// <summary>Kubernetes moves from an etcd to a Granary that has imported it.</summary>
+[Needs(Need.Etcd, Need.Kubernetes)]
 public sealed class MigrationTests : IntegrationTest
 {
     [Fact]

@@ -5,6 +5,7 @@ using static Granary.TestSupport.Utf8Text;
 namespace Granary.Integration.Tests.Kubernetes;
 
 /// <summary>Two tenants' API servers on named stores of one cluster. The first keeps its events in a third store.</summary>
+[Needs(Need.Kubernetes)]
 public sealed class NamedStoreTests : IntegrationTest
 {
     private const string ConfigMaps = "/api/v1/namespaces/kube-public/configmaps";

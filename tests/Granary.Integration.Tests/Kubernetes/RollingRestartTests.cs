@@ -5,6 +5,7 @@ using System.Text.Json.Nodes;
 namespace Granary.Integration.Tests.Kubernetes;
 
 /// <summary>Kubernetes on three Raft members that are restarted one at a time.</summary>
+[Needs(Need.Kubernetes)]
 public sealed class RollingRestartTests : IntegrationTest
 {
     private const int Writers = 4;

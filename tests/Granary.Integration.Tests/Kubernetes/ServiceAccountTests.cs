@@ -1,6 +1,7 @@
 namespace Granary.Integration.Tests.Kubernetes;
 
 /// <summary>Logins with the service account tokens of a real API server.</summary>
+[Needs(Need.Etcd, Need.Kubernetes)]
 public sealed class ServiceAccountTests : IntegrationTest
 {
     [Fact]

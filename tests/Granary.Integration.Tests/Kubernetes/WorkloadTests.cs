@@ -1,6 +1,7 @@
 namespace Granary.Integration.Tests.Kubernetes;
 
 /// <summary>Common Kubernetes operations, with Granary as the store.</summary>
+[Needs(Need.Kubernetes)]
 public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassFixture<SecuredStore>
 {
     private const int Jobs = 40;
@@ -9,6 +10,7 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
     private ControlPlane Kubernetes => store.Kubernetes;
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Pods_are_made_and_scheduled_and_all_of_a_namespace_goes_with_it()
     {
         await Create("""{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node"}}""");
@@ -35,6 +37,7 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Objects_of_ones_own_kind_are_watched_and_read_in_pages_while_the_store_is_compacted()
     {
         await Create(

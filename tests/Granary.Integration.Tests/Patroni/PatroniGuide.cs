@@ -34,7 +34,7 @@ internal sealed class PatroniGuide : IDisposable
     /// <summary>Runs the guide's check on a node, and returns its output.</summary>
     public async Task<string> Check(PatroniNode node, CancellationToken cancellationToken)
     {
-        await Repository.Tool("get-curl", cancellationToken);
+        Needs.Use(Need.Curl);
         var script = Step("Check that it works").Replace("/etc/patroni/config.yml", node.ConfigurationFile, StringComparison.Ordinal);
         return await Run(script, cancellationToken);
     }

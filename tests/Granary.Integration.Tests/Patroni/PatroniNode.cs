@@ -99,8 +99,8 @@ internal sealed class PatroniNode : IAsyncDisposable
 
     private async Task Begin(string settings, CancellationToken cancellationToken)
     {
-        var programs = await Repository.Tool("get-postgres", cancellationToken);
-        var patroni = await Repository.Tool("get-patroni", cancellationToken);
+        var programs = Needs.Use(Need.Postgres);
+        var patroni = Needs.Use(Need.Patroni);
 
         await File.WriteAllTextAsync(
             ConfigurationFile,

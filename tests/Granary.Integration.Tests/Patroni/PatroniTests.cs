@@ -1,6 +1,7 @@
 namespace Granary.Integration.Tests.Patroni;
 
 /// <summary>Debian's Patroni manages a PostgreSQL primary and standby, on three members that are set up as in the guide.</summary>
+[Needs(Need.Curl, Need.Etcd, Need.Patroni, Need.Postgres)]
 public sealed class PatroniTests : IntegrationTest
 {
     [Theory]

@@ -34,7 +34,7 @@ internal sealed class Machine : IDisposable
         // A P/Invoke of "libc" bypasses preloaded libraries, but first searches the library path for this name.
         var library = Path.Combine(_directory, "libc.so");
         var source = Path.Combine(Repository.Root, "tests", "Granary.Nemesis.Tests", "Machines", "machine.c");
-        await Command.Run(await Repository.Tool("get-linker", cancellationToken), "-shared", "-fPIC", "-O2", "-o", library, source);
+        await Command.Run(Needs.Use(Need.Linker), "-shared", "-fPIC", "-O2", "-o", library, source);
         _server.Variables["LD_PRELOAD"] = library;
         _server.Variables["LD_LIBRARY_PATH"] = _directory;
         _server.Variables["MACHINE_SETTINGS"] = SharedFile;

@@ -18,6 +18,7 @@ internal sealed class VolatileDisk : IAsyncDisposable
     /// <summary>Mounts an empty file system on the directory.</summary>
     public async Task Format()
     {
+        Needs.Use(Need.LoopDevices);
         await Command.Run("mkfs.ext4", "-q", Image, $"{Mebibytes}M");
         await Mount();
     }

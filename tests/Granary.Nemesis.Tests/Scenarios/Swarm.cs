@@ -81,7 +81,7 @@ internal static class Swarm
     // A feature depends only on those before it in the enum.
     private static bool IsPossible(Feature feature, Scenario scenario) => feature switch
     {
-        // The last release has no named stores, and three of these loads would leave two CPUs no time for heartbeats.
+        // With three stores, these would leave two CPUs no time for heartbeats. The last release runs on the .NET runtime.
         LastRelease or BusyClients or SteadyOverwrites or ManyWatchers when scenario.HasStores => false,
 
         // A witness hosts no replica, and a move needs four hosts.
@@ -91,11 +91,7 @@ internal static class Swarm
         Distance => scenario is { Engine: Engine.Raft, Voters: > 1 },
         ShortLog or LeaseReads => scenario.Engine != Engine.Embedded,
         JsonWebTokens => scenario.Has(Users),
-
-        // The last release stops serving under these, which would leave nothing to check.
-        TightQuota or SmallHeap => !scenario.Has(LastRelease),
-        SteadyOverwrites => !(scenario.Has(LastRelease) && scenario.Has(ShortLog)),
-        UnequalSettings => !scenario.Has(LastRelease) && scenario.Voters + scenario.ReadReplicas > 1,
+        UnequalSettings => scenario.Voters + scenario.ReadReplicas > 1,
         _ => true,
     };
 

@@ -13,6 +13,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Granary.Replication.Tests.Postgres;
 
 /// <summary>A replica can resume from any base snapshot that is still retained, and from no other.</summary>
+[Needs(Need.Postgres)]
 public sealed class BaseSnapshotTests : IDisposable
 {
     private static readonly string Value = new('v', 100_000);
@@ -24,6 +25,7 @@ public sealed class BaseSnapshotTests : IDisposable
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_replica_resumes_from_the_oldest_retained_snapshot_and_an_older_one_is_rebuilt()
     {
         await using var postgres = await PostgresServer.Start(Cancellation);

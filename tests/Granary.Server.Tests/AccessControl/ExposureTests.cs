@@ -11,12 +11,14 @@ public sealed class ExposureTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Linux)]
     public async Task A_single_server_opens_only_client_ports()
     {
         await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
-        var own = Directory.EnumerateFiles($"/proc/{server.ProcessId}/fd").Select(Target).Where(target => target is not null).ToHashSet();
+        var own = Directory.EnumerateFiles($"{server.ProcessDirectory}/fd").Select(Target).Where(target => target is not null).ToHashSet();
         var ports = ((string[])["tcp", "tcp6"])
-            .SelectMany(table => File.ReadLines($"/proc/{server.ProcessId}/net/{table}").Skip(1))
+            .SelectMany(table => File.ReadLines($"{server.ProcessDirectory}/net/{table}").Skip(1))
             .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
             .Where(fields => fields[3] == Listening && own.Contains($"socket:[{fields[9]}]"))
             .Select(fields => Convert.ToInt32(fields[1].Split(':')[1], 16))

@@ -44,10 +44,12 @@ public sealed class KeyFileTests : IDisposable
     }
 
     [Fact]
+    [Needs(Need.OpenSsl)]
     public async Task An_ed25519_certificate_is_refused_with_the_alternatives()
     {
         var (certificate, key) = (Path.Combine(_directory, "ed.pem"), Path.Combine(_directory, "ed.key"));
-        await Tool.End(Tool.Start("openssl", ["req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=ed", "-keyout", key, "-out", certificate]), TestContext.Current.CancellationToken);
+        string[] request = ["req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=ed", "-keyout", key, "-out", certificate];
+        await Tool.End(Tool.Start(Needs.Use(Need.OpenSsl), request), TestContext.Current.CancellationToken);
         Assert.Contains("an Ed25519 key, which .NET's TLS does not support. Use an ECDSA", Refusal(certificate, key), StringComparison.Ordinal);
     }
 

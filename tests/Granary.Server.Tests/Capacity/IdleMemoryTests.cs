@@ -3,6 +3,7 @@ using Granary.TestSupport;
 
 namespace Granary.Server.Tests.Capacity;
 
+[Needs(Need.Linux)]
 public sealed class IdleMemoryTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -31,6 +31,7 @@ public sealed class LargeResponseTests
     private static RangeRequest Everything => new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
 
     [Fact]
+    [Needs(Need.Linux)]
     public async Task Large_ranges_use_bounded_memory_release_it_and_do_not_delay_small_ones()
     {
         var request = Everything;
@@ -38,6 +39,7 @@ public sealed class LargeResponseTests
     }
 
     [Fact]
+    [Needs(Need.Linux)]
     public async Task Large_txns_use_bounded_memory_release_it_and_do_not_delay_small_ones()
     {
         var request = new TxnRequest { Success = { new RequestOp { RequestRange = Everything } } };
@@ -45,6 +47,7 @@ public sealed class LargeResponseTests
     }
 
     [Fact]
+    [Needs(Need.Linux)]
     public async Task Large_writing_txns_use_bounded_memory_release_it_and_do_not_delay_small_ones()
     {
         var request = new TxnRequest
@@ -59,6 +62,7 @@ public sealed class LargeResponseTests
     }
 
     [Fact]
+    [Needs(Need.Linux)]
     public Task Large_JSON_responses_use_bounded_memory_release_it_and_do_not_delay_small_ones() => MustBeBounded(async server =>
     {
         // A response waits for the memory of all earlier ones, which takes long on a busy machine.

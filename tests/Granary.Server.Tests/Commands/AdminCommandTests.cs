@@ -16,6 +16,7 @@ public sealed class AdminCommandTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Setting_a_limit_prints_the_result_and_what_was_dropped()
     {
         Expect(0, "prefix \"@team\" is limited to 50,000 keys.", await Run("limit set --prefix @team --max-keys 50,000"));
@@ -24,6 +25,7 @@ public sealed class AdminCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_password_comes_from_a_flag_or_from_the_input()
     {
         using var root = await Tenants.Enable(_server, "a/");
@@ -49,11 +51,12 @@ public sealed class AdminCommandTests : IAsyncLifetime
     [Trait(Tier.Name, Tier.Full)]
     [InlineData("roox\u007ft\r", 0, "No limits")]
     [InlineData("roo\u0003", 130, "interrupted")]
+    [Needs(Need.Terminal)]
     public async Task A_terminal_does_not_show_the_password(string typed, int exitCode, string text)
     {
         using var root = await Tenants.Enable(_server, "a/");
         var command = $"exec '{GranaryProgram.UnderTest}' limit list --user root --endpoints {_server.Address}";
-        var terminal = Tool.Start("script", ["--quiet", "--return", "--command", command, "/dev/null"], ("TERM", "xterm"));
+        var terminal = Tool.Start(Needs.Use(Need.Terminal), ["--quiet", "--return", "--command", command, "/dev/null"], ("TERM", "xterm"));
         var letter = new char[1];
         for (var shown = ""; !shown.EndsWith("Password of root on the server: ", StringComparison.Ordinal); shown += letter[0])
         {

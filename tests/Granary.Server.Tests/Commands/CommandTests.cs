@@ -44,6 +44,7 @@ public sealed class CommandTests : IDisposable
     [InlineData("--engine=memory --engine=paper", 1, "--engine: \"paper\" is none of embedded, raft, postgres, memory")]
     [InlineData("--compaction-sleep-interval=10", 1, "--compaction-sleep-interval: \"10\" is not a duration")]
     [InlineData("--config-file=/nowhere/granary.yml", 1, "cannot read the configuration file /nowhere/granary.yml")]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_bad_flag_is_named_in_one_line(string flags, int exitCode, string line)
     {
         var (actual, output) = await Run(flags.Split(' '));
@@ -54,6 +55,7 @@ public sealed class CommandTests : IDisposable
     [Theory]
     [InlineData("--discovery-srv", "example.com", "requests member discovery")]
     [InlineData("--enable-v2", "--pre-vote", "version 2")]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Unsupported_flags_are_rejected_before_any_file_is_created(string flag, string next, string reason)
     {
         var (exitCode, output) = await Run(["--data-dir", Data, flag, next]);
@@ -158,6 +160,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Sigterm_finishes_what_is_in_flight_and_leaves_nothing_to_replay()
     {
         var port = LoopbackPorts.Take();

@@ -78,6 +78,7 @@ public sealed class HelpTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task The_command_reference_is_the_current_help()
     {
         string[][] commands =

@@ -45,6 +45,7 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Status_reports_every_endpoint_of_etcdctl_with_its_version_although_one_is_down()
     {
         await using var server = await InProcessServer.Start(Cancellation);
@@ -68,6 +69,8 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.ConsoleBundle)]
     public async Task The_log_names_the_chosen_port_and_the_console_to_which_a_browser_is_redirected()
     {
         using var process = Tool.StartGranary(["--engine=memory", "--listen-client-urls=http://127.0.0.1:0", "--advertise-client-urls=http://127.0.0.1:0"]);
@@ -106,6 +109,7 @@ public sealed class StatusCommandTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Linux)]
     public async Task Systemd_is_notified_of_readiness_and_shutdown()
     {
         var home = Directory.CreateTempSubdirectory("granary-systemd-");

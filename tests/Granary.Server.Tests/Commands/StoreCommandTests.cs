@@ -8,6 +8,7 @@ namespace Granary.Server.Tests.Commands;
 public sealed class StoreCommandTests : StoreCommandTest
 {
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_new_store_serves_etcdctl_and_appears_in_the_list_and_in_the_metrics_of_the_alerts()
     {
         await Cluster.Found(1, Cancellation);
@@ -24,6 +25,7 @@ public sealed class StoreCommandTests : StoreCommandTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_declaration_waits_for_the_cluster_and_later_changes_only_the_given_settings()
     {
         Cluster.Prepare(Cluster.Group.Prepare(1)[0]);
@@ -63,6 +65,7 @@ public sealed class StoreCommandTests : StoreCommandTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd, Need.Terminal)]
     public async Task Deleting_needs_a_confirmation_and_can_be_undone_until_the_purge()
     {
         await Cluster.Found(1, Cancellation);
@@ -82,6 +85,7 @@ public sealed class StoreCommandTests : StoreCommandTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_snapshot_of_etcd_becomes_a_store_unless_it_is_damaged()
     {
         await using var etcd = await TestSupport.Server.Start(Product.Etcd, Cancellation);
@@ -103,6 +107,7 @@ public sealed class StoreCommandTests : StoreCommandTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_backup_restores_a_point_with_the_settings_that_still_fit()
     {
         Cluster.Prepare(Cluster.Group.Prepare(1)[0]);
@@ -154,7 +159,7 @@ public sealed class StoreCommandTests : StoreCommandTest
     private async Task<Tool> DeleteAtTerminal(string typed)
     {
         var command = $"exec '{GranaryProgram.UnderTest}' store delete a {Endpoints}";
-        var terminal = Tool.Start("script", ["--quiet", "--return", "--command", command, "/dev/null"], ("TERM", "xterm"));
+        var terminal = Tool.Start(Needs.Use(Need.Terminal), ["--quiet", "--return", "--command", command, "/dev/null"], ("TERM", "xterm"));
         var letter = new char[1];
         for (var shown = ""; !shown.EndsWith("to continue: ", StringComparison.Ordinal); shown += letter[0])
         {

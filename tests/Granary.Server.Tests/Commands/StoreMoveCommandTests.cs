@@ -4,6 +4,7 @@ namespace Granary.Server.Tests.Commands;
 
 /// <summary>The commands that change which members have a store's replicas.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Etcd)]
 public sealed class StoreMoveCommandTests : StoreCommandTest
 {
     [Fact]

@@ -41,6 +41,7 @@ public sealed partial class SettingsTests : IDisposable
     public void Dispose() => Directory.Delete(Path.GetDirectoryName(_file)!, recursive: true);
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Every_flag_that_etcd_names_in_its_help_is_known()
     {
         var help = await Tool.End(Tool.Start(EtcdBinaries.Etcd, ["--help"]), Cancellation);

@@ -51,6 +51,7 @@ public sealed class LostClientTests
     }
 
     [Fact]
+    [Needs(Need.Linux)]
     public async Task Every_connection_has_TCP_keep_alive()
     {
         await using var server = await InProcessServer.Start(Cancellation);

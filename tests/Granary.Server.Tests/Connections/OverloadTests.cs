@@ -11,6 +11,7 @@ namespace Granary.Server.Tests.Connections;
 
 /// <summary>A server under misbehaving clients. It runs in its own process, so that its memory can be measured.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Linux)]
 public sealed class OverloadTests
 {
     private const int Connections = 2000;

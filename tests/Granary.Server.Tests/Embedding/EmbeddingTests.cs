@@ -4,6 +4,7 @@ using Granary.TestSupport;
 namespace Granary.Server.Tests.Embedding;
 
 /// <summary>A server inside an application keeps its own files private without changing the application's process.</summary>
+[Needs(Need.Linux)]
 public sealed class EmbeddingTests
 {
     [Fact]

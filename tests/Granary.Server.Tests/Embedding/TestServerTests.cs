@@ -92,6 +92,7 @@ public sealed class TestServerTests
     }
 
     [Fact]
+    [Needs(Need.Linux)]
     public async Task A_host_reports_the_ports_that_it_has_bound()
     {
         const string Any = "http://127.0.0.1:0";

@@ -42,12 +42,13 @@ public sealed class PlainKeysTests : IAsyncLifetime
     [Theory]
     [InlineData("README.md", 3)]
     [InlineData("docs/guides/keys-over-http.md", 8)]
+    [Needs(Need.Curl)]
     public async Task The_commands_of_a_page_print_what_it_shows(string path, int commands)
     {
         var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, path), Cancellation);
         var steps = page.Split("```console\n").Skip(1).SelectMany(static block => ("\n" + block.Split("```")[0]).Split("\n$ ").Skip(1)).ToList();
         Assert.Equal(commands, steps.Count);
-        var curl = await Repository.Tool("get-curl", Cancellation);
+        var curl = Needs.Use(Need.Curl);
         foreach (var lines in steps.Select(static step => step.Split('\n')))
         {
             var command = $"'{curl}'{lines[0]["curl".Length..].Replace("localhost:2379", _server.Address, StringComparison.Ordinal)}";
@@ -165,6 +166,7 @@ public sealed class PlainKeysTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Needs(Need.Etcd)]
     public async Task A_store_that_reuses_revisions_confirms_only_a_content_tag(bool isInMemory)
     {
         var engine = isInMemory ? "--engine=memory" : "--engine=embedded";

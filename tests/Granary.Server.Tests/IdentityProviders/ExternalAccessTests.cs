@@ -13,6 +13,7 @@ namespace Granary.Server.Tests.IdentityProviders;
 
 /// <summary>What an external identity may do, through each adapter.</summary>
 [Collection(nameof(IssuerServer))]
+[Trait(Tier.Name, Tier.Native)]
 public sealed class ExternalAccessTests(IssuerServer fixture)
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -20,6 +21,7 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
     private TestIssuer Issuer => fixture.Main;
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Roles_come_from_all_matching_rules_and_a_revocation_applies_to_a_cached_token()
     {
         await AsRoot(
@@ -41,6 +43,7 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task No_name_gives_the_permissions_of_a_local_user_or_of_another_rule()
     {
         await AsRoot("user add oidc:test:local --new-user-password=p", "user grant-role oidc:test:local root");
@@ -82,6 +85,7 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Etcdctl_logs_in_with_the_token_as_its_password_and_is_audited_under_the_identity()
     {
         var put = await Tool.Etcdctl(
@@ -130,6 +134,7 @@ public sealed class ExternalAccessTests(IssuerServer fixture)
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task An_identity_without_a_rule_of_its_own_has_its_usage_and_a_request_rate()
     {
         await AsRoot("user add oidc-group:test:admins --no-password", "user grant-role oidc-group:test:admins root");

@@ -10,6 +10,7 @@ namespace Granary.Server.Tests.IdentityProviders;
 
 /// <summary>Granary.Client and the commands with a token callback or a token file.</summary>
 [Collection(nameof(IssuerServer))]
+[Trait(Tier.Name, Tier.Native)]
 public sealed class TokenClientTests(IssuerServer fixture)
 {
     private readonly string _file = Path.Combine(fixture.Server.Home, Path.GetRandomFileName());
@@ -19,6 +20,7 @@ public sealed class TokenClientTests(IssuerServer fixture)
     private TestIssuer Issuer => fixture.Main;
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_watch_and_a_lease_outlast_their_token_and_a_compaction()
     {
         var issued = new ConcurrentQueue<string>();
@@ -128,6 +130,7 @@ public sealed class TokenClientTests(IssuerServer fixture)
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Whoami_shows_the_identity_or_the_reason()
     {
         await File.WriteAllTextAsync(
@@ -149,6 +152,7 @@ public sealed class TokenClientTests(IssuerServer fixture)
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_wrong_token_file_is_explained_without_its_content()
     {
         var token = Issuer.Token("ann");

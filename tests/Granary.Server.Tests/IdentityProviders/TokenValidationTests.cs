@@ -16,6 +16,7 @@ namespace Granary.Server.Tests.IdentityProviders;
 
 /// <summary>Which tokens are accepted, and how the issuers' keys are loaded.</summary>
 [Collection(nameof(IssuerServer))]
+[Trait(Tier.Name, Tier.Native)]
 public sealed class TokenValidationTests(IssuerServer fixture)
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -173,6 +174,7 @@ public sealed class TokenValidationTests(IssuerServer fixture)
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Cached_keys_and_other_logins_work_while_issuers_are_down()
     {
         var waiting = fixture.StatusOf(fixture.Silent.Token("ann"));

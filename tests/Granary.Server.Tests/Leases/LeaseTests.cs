@@ -262,6 +262,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Under_load_keys_expire_soon_after_their_TTL_and_never_before()
     {
         const int Leases = 500;

@@ -4,6 +4,7 @@ namespace Granary.Server.Tests.Lifecycle;
 
 /// <summary>Every startup failure is reported in one line without a stack trace, and by the exit code.</summary>
 [Trait(Tier.Name, Tier.Native)]
+[Needs(Need.Linux)]
 public sealed class StartFailureTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -46,6 +47,7 @@ public sealed class StartFailureTests
     }
 
     [Fact]
+    [Needs(Need.Mounts)]
     public async Task A_file_system_that_is_read_only()
     {
         var home = Directory.CreateTempSubdirectory("granary-readonly-").FullName;

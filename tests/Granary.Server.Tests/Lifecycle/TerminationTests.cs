@@ -11,6 +11,7 @@ public sealed class TerminationTests
     [Theory]
     [InlineData(Signals.Interrupt)]
     [InlineData(Signals.Terminate)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_signal_during_startup_causes_a_clean_exit(int signal)
     {
         var directory = Directory.CreateTempSubdirectory("granary-test-");

@@ -5,6 +5,7 @@ namespace Granary.Server.Tests.Lifecycle;
 
 /// <summary>A process without HOME whose UID has no passwd entry, as in some containers.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.UserNamespaces)]
 public sealed class UnknownUserTests
 {
     private static readonly string[] Launcher = ["unshare", "--user", "--map-user=54321", "env", "--unset=HOME"];
@@ -28,6 +29,7 @@ public sealed class UnknownUserTests
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task Members_use_peer_tls()
     {
         await using var first = TestServer.NotStarted(Product.Granary, "--engine=raft", TestServer.SecurePeers, "--peer-auto-tls");

@@ -23,6 +23,7 @@ public sealed class JsonOutputTests : IDisposable
     [InlineData("-log-format=json --max-txn-ops=many", 1, "--max-txn-ops: \"many\" is not a non-negative number")]
     [InlineData("--log-format json --initial-cluster-state other", 1, "neither new nor existing")]
     [InlineData("--log-format json --config-file /nowhere/granary.yml", 1, "cannot read the configuration file /nowhere/granary.yml")]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_bad_flag_is_reported_in_JSON(string flags, int exitCode, string words)
     {
         var run = await Tool.End(Tool.StartGranary(flags.Split(' ')), Cancellation);
@@ -33,6 +34,7 @@ public sealed class JsonOutputTests : IDisposable
     [Theory]
     [InlineData("log-format: json\nmax-txn-ops: many", "max-txn-ops: \"many\"")]
     [InlineData("log-format: json\nno-such-setting: 1", "there is no setting")]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_bad_setting_in_a_file_that_selects_JSON_is_reported_in_JSON(string yaml, string words)
     {
         var file = Path.Combine(_directory, "granary.yml");
@@ -43,6 +45,7 @@ public sealed class JsonOutputTests : IDisposable
     [Theory]
     [InlineData("--log-format=xml", "--log-format: \"xml\" is neither text nor json")]
     [InlineData("--config-file=granary.yml", "cannot read the configuration file")]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Errors_are_plain_text_by_default(string flag, string words)
     {
         var run = await Tool.End(Tool.StartGranary(flag), Cancellation);
@@ -51,6 +54,7 @@ public sealed class JsonOutputTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Start_warnings_and_shutdown_are_logged_in_JSON()
     {
         using var server = Tool.StartGranary([("ETCD_LOG_FORMAT", "json"), ("ETCD_NONSENSE", "1")], Flags("--snapshot-count=5"));

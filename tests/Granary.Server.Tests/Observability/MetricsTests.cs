@@ -74,6 +74,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task The_durations_of_calls_have_the_buckets_of_etcd()
     {
         await using var etcd = await TestSupport.Server.Start(Product.Etcd, Cancellation, "--metrics=extensive");
@@ -91,6 +92,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
+    [Needs(Need.Promtool)]
     public async Task Promtool_accepts_our_metric_names()
     {
         await using var server = await InProcessServer.Start(Cancellation);
@@ -131,6 +133,7 @@ public sealed partial class MetricsTests
         // A histogram is complete: its last bucket counts every measurement, and it has a sum.
         var histograms = lines.Where(line => line.EndsWith(" histogram", StringComparison.Ordinal)).Select(line => line.Split(' ')[2]).ToList();
         Assert.Contains("etcd_mvcc_hash_duration_seconds", histograms);
+        var samples = lines.Select(line => Sample().Match(line)).ToLookup(match => match.Groups["name"].Value);
         foreach (var name in histograms)
         {
             var counts = Series(name + "_count");
@@ -141,7 +144,7 @@ public sealed partial class MetricsTests
         }
 
         List<(string Labels, string Value)> Series(string name) =>
-            [.. lines.Select(line => Sample().Match(line)).Where(match => match.Groups["name"].Value == name).Select(match => (match.Groups["labels"].Value, match.Groups["value"].Value))];
+            [.. samples[name].Select(match => (match.Groups["labels"].Value, match.Groups["value"].Value))];
     }
 
     [Theory]
@@ -186,6 +189,7 @@ public sealed partial class MetricsTests
     [Theory]
     [InlineData("config", "prometheus.yml")]
     [InlineData("rules", "alerts.yml")]
+    [Needs(Need.Promtool)]
     public async Task Promtool_accepts_the_configuration_that_is_shipped(string kind, string file)
     {
         var run = await Promtool("", "check", kind, Path.Combine(Repository.Root, "silo-config", "telemetry", file));
@@ -193,6 +197,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
+    [Needs(Need.Promtool)]
     public async Task A_lagging_member_a_lagging_subscriber_and_failing_named_stores_raise_alerts()
     {
         var file = Path.GetTempFileName();
@@ -349,7 +354,7 @@ public sealed partial class MetricsTests
         .Single();
 
     private static async Task<Tool> Promtool(string input, params string[] arguments) =>
-        await Tool.End(Tool.Start(await Repository.Tool("get-promtool", Cancellation), arguments), Cancellation, input);
+        await Tool.End(Tool.Start(Needs.Use(Need.Promtool), arguments), Cancellation, input);
 
     [GeneratedRegex(@"\A# (HELP|TYPE|UNIT) [a-zA-Z_][a-zA-Z0-9_]* .+\z|\A# EOF\z")]
     private static partial Regex Comment();

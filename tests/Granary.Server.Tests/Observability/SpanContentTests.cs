@@ -141,6 +141,7 @@ public sealed class SpanContentTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task The_log_says_where_traces_go_and_when_the_receiver_is_unreachable_or_back()
     {
         var port = LoopbackPorts.Take();

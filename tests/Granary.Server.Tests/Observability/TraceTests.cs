@@ -51,6 +51,8 @@ public sealed class TraceTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Postgres)]
     public async Task A_request_on_a_follower_is_one_trace_across_two_members()
     {
         await using var receiver = await Start();
@@ -123,6 +125,7 @@ public sealed class TraceTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_request_to_a_named_store_has_the_same_spans_and_names_its_store()
     {
         await using var receiver = await Start();

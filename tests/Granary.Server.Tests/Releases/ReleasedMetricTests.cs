@@ -31,6 +31,8 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Postgres)]
     public async Task The_PostgreSQL_engine_exports_every_metric(bool hostsOtherGrains)
     {
         await using var database = await PostgresServer.Start(Cancellation);
@@ -46,6 +48,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_Raft_leader_with_an_alarm_exports_every_metric(bool hostsOtherGrains)
     {
         string[] flags = ["--metrics=extensive", "--election-timeout=10000", $"--enable-grain-dashboard={hostsOtherGrains}"];
@@ -58,6 +61,16 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         await new Maintenance.MaintenanceClient(leader.Channel).AlarmAsync(alarm, cancellationToken: Cancellation);
         var expected = hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream);
         await AssertExported(leader, expected, "raft", "witness", "alarm");
+    }
+
+    [Fact]
+    public async Task A_member_with_a_named_store_exports_its_metrics()
+    {
+        await using var group = new RaftGroup(Product.Granary);
+        using var stores = new StoreCluster(group);
+        await stores.Found(1, Cancellation);
+        await stores.Create("team-a", Cancellation);
+        await AssertExported(group.Servers[0], Released.Where(static metric => metric.When == "stores"), "stores");
     }
 
     [Fact]

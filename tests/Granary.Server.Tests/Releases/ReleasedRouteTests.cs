@@ -46,6 +46,7 @@ public sealed class ReleasedRouteTests(EmbeddedServerFixture fixture) : IAsyncLi
     public Task Every_gateway_path_is_served_by_WebSocket() => AssertGatewayPaths(CallWebSocket, TestContext.Current.CancellationToken);
 
     [Fact]
+    [Needs(Need.ConsoleBundle)]
     public Task Every_HTTP_route_responds_with_its_released_status() => Assert.AllAsync(ReleasedList.Rows("http-routes.txt"), async row =>
     {
         using var request = new HttpRequestMessage(new HttpMethod(row[0]), row[2]) { Content = row.Length > 3 ? new StringContent(row[3]) : null };

@@ -100,6 +100,7 @@ public sealed class ManyWatchersTests : IDisposable
     // Only the Go client distinguishes the kinds of resets, and it treats one of them as final.
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_paused_etcdctl_resumes_its_watch_after_its_stream_was_ended()
     {
         const int Puts = 20;

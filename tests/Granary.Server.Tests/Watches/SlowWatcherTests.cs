@@ -6,6 +6,7 @@ namespace Granary.Server.Tests.Watches;
 
 /// <summary>A watch whose client does not read uses bounded memory, however much is written, and loses no events.</summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Linux)]
 public sealed class SlowWatcherTests
 {
     private const int Puts = 6000;

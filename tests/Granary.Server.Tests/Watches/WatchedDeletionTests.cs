@@ -12,6 +12,7 @@ namespace Granary.Server.Tests.Watches;
 /// keys.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
+[Needs(Need.Linux)]
 public sealed class WatchedDeletionTests
 {
     private const int PutsPerTxn = 128;

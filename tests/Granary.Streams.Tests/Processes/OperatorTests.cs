@@ -11,6 +11,7 @@ public sealed class OperatorTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Etcd)]
     public async Task A_plain_member_lists_and_skips_for_the_member_that_delivers_and_audits_it()
     {
         await using var group = new RaftGroup(Product.Granary);

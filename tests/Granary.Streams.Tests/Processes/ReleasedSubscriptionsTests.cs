@@ -5,6 +5,7 @@ using Granary.Upgrade.Fixtures;
 namespace Granary.Streams.Tests.Processes;
 
 /// <summary>The subscriptions and checkpoints that a release has stored stay in effect.</summary>
+[Trait(Tier.Name, Tier.Native)]
 public sealed class ReleasedSubscriptionsTests
 {
     public static TheoryData<string> Releases =>

@@ -1,0 +1,1 @@
+[assembly: TestFramework(typeof(Granary.TestSupport.NeedsFramework))]
