@@ -51,9 +51,10 @@ public sealed class ClusterTests
             Times = new() { ElectionTimeout = TimeSpan.FromSeconds(2), HeartbeatInterval = TimeSpan.FromMilliseconds(400) },
         };
         await cluster.StartAll();
-        var (leader, _) = await cluster.Write();
+        await cluster.Write();
 
-        await leader.Term!.AddVoter(3, Cancellation);
+        await Change(cluster, term => term.AddVoter(3, Cancellation));
+        var leader = cluster.Leader!;
         cluster.Isolate(leader.Id);
         await cluster.Crash(leader.Id);
 
