@@ -4,7 +4,7 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>Servers that receive many large values store them in blob files, unless a member runs a release without those.</summary>
 [Trait(Tier.Name, Tier.Full)]
-[Needs(Need.History)]
+[Needs(Need.GitHistory)]
 public sealed class BlobFilesTests : GroupTest
 {
     private const int Keys = 80;

@@ -32,7 +32,7 @@ public sealed class ExternalIdentityTests : GroupTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    [Needs(Need.History)]
+    [Needs(Need.GitHistory)]
     public async Task Tokens_are_rejected_until_the_last_member_is_upgraded()
     {
         using var issuer = new TestIssuer();

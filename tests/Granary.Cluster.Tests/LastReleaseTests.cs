@@ -10,7 +10,7 @@ namespace Granary.Cluster.Tests;
 /// builds of today's source would agree on a changed wire format.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
-[Needs(Need.History)]
+[Needs(Need.GitHistory)]
 public sealed class LastReleaseTests : RaftTest
 {
     private const string SmallLog = "--raft-log-bytes=4MiB";

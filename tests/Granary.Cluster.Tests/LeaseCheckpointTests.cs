@@ -79,7 +79,7 @@ public sealed class LeaseCheckpointTests : GroupTest
     }
 
     [Fact]
-    [Needs(Need.History)]
+    [Needs(Need.GitHistory)]
     public async Task A_cluster_writes_no_checkpoint_until_its_last_member_is_upgraded()
     {
         var release = await Releases.Program(Releases.BeforeVersion3, Cancellation);

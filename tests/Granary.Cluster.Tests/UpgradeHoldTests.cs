@@ -7,7 +7,7 @@ namespace Granary.Cluster.Tests;
 
 /// <summary>With <c>--hold-upgrade</c>, every member runs this build, and then returns to the release that it came from.</summary>
 [Trait(Tier.Name, Tier.Full)]
-[Needs(Need.History)]
+[Needs(Need.GitHistory)]
 public sealed class UpgradeHoldTests : GroupTest
 {
     private const string Hold = "--hold-upgrade";

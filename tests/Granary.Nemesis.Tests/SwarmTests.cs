@@ -27,7 +27,7 @@ public sealed class SwarmTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
-    [Needs(Need.History, Need.LoopDevices, WhenSet = SeedVariable)]
+    [Needs(Need.GitHistory, Need.LoopDevices, WhenSet = SeedVariable)]
     public async Task The_guarantees_hold_in_fixed_scenarios()
     {
         await RunAll((GivenSeeds() ?? FixedSeeds).Select(Swarm.Draw));
@@ -36,7 +36,7 @@ public sealed class SwarmTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    [Needs(Need.History, Need.LoopDevices)]
+    [Needs(Need.GitHistory, Need.LoopDevices)]
     public async Task The_guarantees_hold_in_new_scenarios_that_reach_the_rare_paths()
     {
         var count = Tier.Count(quick: 16, full: 16, "GRANARY_NEMESIS_SCENARIOS");

@@ -18,7 +18,7 @@ public static class Releases
     /// <summary>Returns the server of a release. The first call builds it.</summary>
     public static Task<string> Program(string commit, CancellationToken cancellationToken)
     {
-        Needs.Use(Need.History);
+        Needs.Use(Need.GitHistory);
         return Tool.Build("get-release", cancellationToken, commit);
     }
 }

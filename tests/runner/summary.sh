@@ -62,9 +62,10 @@ record_suite() {
 
 # Prints the ten slowest tests of all xUnit reports.
 print_slowest() {
-  [ $((passed + failed)) -gt 0 ] && compgen -G "$work/*.xml" >/dev/null || return
+  local reports=("$work"/*.xml)
+  [ $((passed + failed)) -gt 0 ] && [ -e "${reports[0]}" ] || return
   echo "Slowest tests:"
-  grep -ho '<test [^>]*>' "$work"/*.xml |
+  grep -ho '<test [^>]*>' "${reports[@]}" |
     sed -E 's/.* name="(Granary\.)?([^"]*)".* time="([0-9.]+)".*/\3 \2/; s/&quot;/"/g' |
     LC_ALL=C sort -rn | LC_ALL=C awk 'NR <= 10 { seconds = $1; $1 = ""; printf "  %5.0f s %.170s\n", seconds, $0 }'
 }

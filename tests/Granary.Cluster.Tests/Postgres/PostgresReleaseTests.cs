@@ -2,7 +2,7 @@ namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>A running cluster of the release that predates cluster versions is upgraded one member at a time.</summary>
 [Trait(Tier.Name, Tier.Full)]
-[Needs(Need.History, Need.Postgres)]
+[Needs(Need.GitHistory, Need.Postgres)]
 public sealed class PostgresReleaseTests : PostgresTest
 {
     [Fact]

@@ -60,7 +60,7 @@ public sealed class WitnessTests : RaftTest
     }
 
     [Fact]
-    [Needs(Need.History)]
+    [Needs(Need.GitHistory)]
     public async Task A_full_witness_stops_acknowledging_a_leader_that_ignores_its_limit()
     {
         var (_, leader, lagging, _) = await Start(await Releases.Program(Releases.BeforeVersion3, Cancellation), [SmallWitnessLog]);

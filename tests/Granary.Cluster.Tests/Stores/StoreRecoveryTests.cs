@@ -109,7 +109,7 @@ public sealed class StoreRecoveryTests : StoreTest
     }
 
     [Fact]
-    [Needs(Need.History)]
+    [Needs(Need.GitHistory)]
     public async Task A_released_cluster_upgrades_under_load_and_has_stores_after_its_last_member()
     {
         var group = NewGroup();

@@ -2,7 +2,7 @@ namespace Granary.Cluster.Tests.Stores;
 
 /// <summary>A cluster of the last release has named stores, and is upgraded one member at a time.</summary>
 [Trait(Tier.Name, Tier.Full)]
-[Needs(Need.History)]
+[Needs(Need.GitHistory)]
 public sealed class StoreUpgradeTests : StoreTest
 {
     [Fact]

@@ -40,7 +40,7 @@ public enum Need
     Strace,
 
     /// <summary>The repository's history, from which the tests build earlier releases.</summary>
-    History,
+    GitHistory,
 
     /// <summary>Linux, with <c>/proc</c> and the whole loopback network.</summary>
     Linux,
