@@ -32,6 +32,8 @@ public sealed record BackupUrl
 
     internal bool? UsesPathStyle { get; private init; }
 
+    private MountCheck Mount { get; init; } = new();
+
     /// <exception cref="FormatException">The text is not such a URL. The message does not repeat it, because it may contain a secret.</exception>
     public static BackupUrl Parse(string text)
     {
@@ -66,11 +68,11 @@ public sealed record BackupUrl
     {
         var parts = Directory is null ? _text.Split('?', 2) : [Directory];
         parts[0] = $"{parts[0].TrimEnd('/')}/stores/{name}";
-        return Parse(string.Join('?', parts));
+        return Parse(string.Join('?', parts)) with { Mount = new MountCheck(Mount) };
     }
 
     /// <summary>Creates the client, which connects on the first request.</summary>
-    public IBackupTarget Open() => Directory is null ? new S3Target(this) : new DirectoryTarget(Directory);
+    public IBackupTarget Open() => Directory is null ? new S3Target(this) : new DirectoryTarget(Directory, Mount);
 
     public override string ToString() => _text;
 

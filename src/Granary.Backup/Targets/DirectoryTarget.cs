@@ -4,7 +4,7 @@ using Granary.Platform;
 namespace Granary.Backup.Targets;
 
 /// <summary>Stores objects as files that only their owner can read. A file gets its name by a rename, after it has been flushed.</summary>
-internal sealed class DirectoryTarget(string root) : IBackupTarget
+internal sealed class DirectoryTarget(string root, MountCheck mount) : IBackupTarget
 {
     private const string UnfinishedSuffix = ".unfinished";
 
@@ -15,9 +15,6 @@ internal sealed class DirectoryTarget(string root) : IBackupTarget
     private const long BytesPerFlush = 8 << 20;
 
     private static readonly EnumerationOptions Recursive = new() { RecurseSubdirectories = true, MaxRecursionDepth = 2, IgnoreInaccessible = false };
-
-    // The cluster's folder, once an object has been written to it.
-    private volatile string? _written;
 
     public IEnumerable<(string Name, long Bytes)> List(string folder, string after, CancellationToken cancellationToken)
     {
@@ -36,7 +33,13 @@ internal sealed class DirectoryTarget(string root) : IBackupTarget
     {
         try
         {
-            return new FileStream(Path.Combine(root, name), FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0, FileOptions.SequentialScan);
+            var sharing = FileShare.ReadWrite | FileShare.Delete;
+            var file = new FileStream(
+                Path.Combine(root, name), FileMode.Open, FileAccess.Read, sharing, bufferSize: 0, FileOptions.SequentialScan);
+
+            // A follower only reads, and may become the leader while the file system is unmounted.
+            mount.Record(ClusterFolderOf(name));
+            return file;
         }
         catch (DirectoryNotFoundException exception)
         {
@@ -48,7 +51,7 @@ internal sealed class DirectoryTarget(string root) : IBackupTarget
     {
         var path = Path.Combine(root, name);
         var directory = Path.GetDirectoryName(path)!;
-        ThrowIfGone();
+        mount.ThrowIfGone();
         CreateDirectory(directory);
         CheckSpace(directory, expectedBytes);
         var unfinished = Path.Combine(directory, $"{Guid.NewGuid():N}{UnfinishedSuffix}");
@@ -68,7 +71,7 @@ internal sealed class DirectoryTarget(string root) : IBackupTarget
                 DurableFiles.Replace(path, file);
             }
 
-            _written = Path.GetDirectoryName(directory);
+            mount.Record(ClusterFolderOf(name));
         }
         finally
         {
@@ -115,19 +118,12 @@ internal sealed class DirectoryTarget(string root) : IBackupTarget
         }
     }
 
-    // Creating it again would silently put the backup on the disk below an unmounted file system.
-    private void ThrowIfGone()
-    {
-        if (_written is { } folder && !Directory.Exists(folder))
-        {
-            throw new IOException($"{folder} has disappeared: mount its file system again, or create that directory to start a new backup in it");
-        }
-    }
+    private string ClusterFolderOf(string name) => Path.Combine(root, name.Split('/')[0]);
 
     // The root may contain foreign folders that cannot be read, such as lost+found.
     private IEnumerable<FileInfo> Files(string folder)
     {
-        ThrowIfGone();
+        mount.ThrowIfGone();
         var directory = new DirectoryInfo(Path.Combine(root, folder));
         return !directory.Exists ? []
             : folder.Length > 0 ? directory.EnumerateFiles("*", Recursive)
