@@ -8,7 +8,7 @@ internal abstract class DelegatingStore : IStore
 {
     private readonly MemoryStore _store = new();
 
-    public long SizeBytes => _store.SizeBytes;
+    public virtual long SizeBytes => _store.SizeBytes;
 
     public long UnflushedBytes => _store.UnflushedBytes;
 

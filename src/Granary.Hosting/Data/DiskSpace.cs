@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Granary.Log.Segments;
 using Granary.Replication.Commits;
 using Granary.Storage.Stores;
+using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Hosting.Data;
 
@@ -16,12 +17,18 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     // More than one RocksDB compaction rewrites. It needs that space before the old files are deleted.
     private const long MaxRewriteBytes = 512L << 20;
 
+    // With named stores, the process has this many threads for RocksDB's compactions.
+    private const int SharedCompactions = RocksStoreOptions.SharedBackgroundJobs * 3 / 4;
+
     // Several temporary files grow concurrently, each by less than 1 MiB between checks.
     private const long TemporaryMarginBytes = 32L << 20;
 
     private ImmutableDictionary<IStore, Func<long>> _stores = ImmutableDictionary<IStore, Func<long>>.Empty;
     private long _measuredAt = long.MinValue;
     private volatile DiskCapacity _space = DiskCapacity.Writes;
+
+    /// <summary>Measures the disk.</summary>
+    public Func<string, long> FreeBytes { get; init; } = DiskLogFiles.FreeBytes;
 
     /// <summary>Reserves space for a store, until it is removed.</summary>
     /// <param name="borrowedBytes">Returns the space that its garbage collection is using.</param>
@@ -53,11 +60,14 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     /// <summary>Whether a temporary file may grow without causing writes to be rejected.</summary>
     public bool HasSpaceForTemporary() => CanRewrite(SpareBytes - TemporaryMarginBytes);
 
+    /// <summary>Whether another store may open without causing writes to be rejected. The second one raises the reserve.</summary>
+    public bool HasSpaceForAnotherStore() => CanRewrite(SpareBytes - TemporaryMarginBytes, addedStores: 1);
+
     /// <summary>Whether the store may write so many bytes before it deletes the files that they replace.</summary>
     public bool HasSpaceToRewrite(long bytes) => SpareBytes >= bytes;
 
     // The free space beyond the reserve for the log and for flushes.
-    private long SpareBytes => DiskLogFiles.FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - UnflushedBytes;
+    private long SpareBytes => FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - UnflushedBytes;
 
     private long UnflushedBytes => Sum(static store => store.Key.UnflushedBytes);
 
@@ -84,7 +94,8 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     }
 
     // The store's size is queried only when it matters.
-    private bool CanRewrite(long spareBytes) => spareBytes >= MaxRewriteBytes || spareBytes >= StoredBytes;
+    private bool CanRewrite(long spareBytes, int addedStores = 0) =>
+        spareBytes >= (_stores.Count + addedStores > 1 ? SharedCompactions : 1) * MaxRewriteBytes || spareBytes >= StoredBytes;
 
     private DiskCapacity Measure()
     {

@@ -104,8 +104,9 @@ internal sealed unsafe class RocksSetup : IDisposable
         Native.rocksdb_options_set_atomic_flush(database, 1);
         Native.rocksdb_options_set_bytes_per_sync(database, SyncBytes);
 
-        // The threads belong to the process, and a quarter of them flush. One store's long job must not hold up all others.
-        Native.rocksdb_options_set_max_background_jobs(database, _options.SharedBlocks is null ? 2 : 8);
+        // The threads belong to the process. One store's long job must not hold up all others.
+        var jobs = _options.SharedBlocks is null ? 2 : RocksStoreOptions.SharedBackgroundJobs;
+        Native.rocksdb_options_set_max_background_jobs(database, jobs);
 
         // A scan reads each blob file from front to back, and relies on the system to read ahead.
         Native.rocksdb_options_set_advise_random_on_open(database, 0);

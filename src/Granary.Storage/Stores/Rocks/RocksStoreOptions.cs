@@ -25,6 +25,9 @@ public sealed record RocksStoreOptions
 
     public const long DefaultMemoryBytes = 192 << 20;
 
+    /// <summary>The background threads of a process with several stores. A quarter of them flush, and the others compact.</summary>
+    public const int SharedBackgroundJobs = 8;
+
     /// <summary>
     /// Bytes of memory for everything. <see cref="MemtableBytes"/> has a third, <see cref="ValueCacheBytes"/> a quarter, the tables of
     /// <see cref="TableBytes"/> a twelfth unless snapshots hold more of them, and <see cref="BlockCacheBytes"/> the rest.
