@@ -9,6 +9,9 @@ internal sealed class NamedStore(ulong id, string name)
 
     public string Name => name;
 
+    /// <summary>Completed once the store admits clients, which a new one does only when its replicas have joined.</summary>
+    public TaskCompletionSource Admitted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     /// <summary>Negative for no quota.</summary>
     public long QuotaBytes { get; set; }
 

@@ -8,6 +8,9 @@ public sealed record KeyRangeOptions
     /// <summary>The ID of the named store; 0 for the default store.</summary>
     public ulong StoreId { get; init; }
 
+    /// <summary>Completes when the store first admits clients. No lease expires before, because no client could renew it.</summary>
+    public Task Admitted { get; init; } = Task.CompletedTask;
+
     /// <summary>The maximum number of queued writes. Further ones fail with "too many requests".</summary>
     public int MaxQueuedRequests { get; init; } = 5000;
 

@@ -1,3 +1,4 @@
+using Granary.Grains.KeyRanges;
 using Granary.Grains.Placement;
 using Granary.Replication.Roles;
 using Microsoft.Extensions.Hosting;
@@ -9,12 +10,14 @@ namespace Granary.Grains.Leases;
 /// Activates the lease grains when this silo becomes the leader. They must not wait for a caller, because the stored leases start to expire
 /// from that moment.
 /// </summary>
-internal sealed partial class LeaseStart(StoreGrainFactory grains, ILeadership leadership, ILogger<LeaseStart> logger) : BackgroundService
+internal sealed partial class LeaseStart(
+    StoreGrainFactory grains, ILeadership leadership, KeyRangeOptions options, ILogger<LeaseStart> logger) : BackgroundService
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        await options.Admitted.WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var started = 0L;
         while (!stoppingToken.IsCancellationRequested)
         {

@@ -9,6 +9,7 @@ internal static class GrainSettings
     public static KeyRangeOptions Of(ServerOptions options) => new()
     {
         StoreId = options.Named?.Id ?? 0,
+        Admitted = options.Named?.Admitted.Task ?? Task.CompletedTask,
         CompactionBatchLimit = options.CompactionBatchLimit,
         CompactionSleepInterval = options.CompactionSleepInterval,
         AutoCompaction = options.AutoCompaction,

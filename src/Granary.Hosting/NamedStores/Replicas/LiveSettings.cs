@@ -23,6 +23,11 @@ internal sealed class LiveSettings(ServerOptions options, IServiceProvider store
 
     public async Task Apply(StoreRow row)
     {
+        if (row.IsReady)
+        {
+            _named.Admitted.TrySetResult();
+        }
+
         _named.QuotaBytes = row.QuotaBytes;
         var retention = NamedStoreOptions.CompactionOf(row);
         if (retention != _named.AutoCompaction)
