@@ -13,8 +13,7 @@ namespace Granary.Snapshots;
 /// <summary>Fills an empty store with what a snapshot holds.</summary>
 public sealed class SnapshotLoad
 {
-    // Leaves enough revisions for all future writes.
-    private const long MaxRevision = long.MaxValue / 2;
+    private const long MaxRevision = RevisionBumpRecord.MaxRevision;
 
     private readonly SnapshotFile _source;
     private readonly StoreFiller _filler;

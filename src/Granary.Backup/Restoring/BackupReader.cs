@@ -171,7 +171,13 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
             var timed = TimedRecord.Read(ref reader);
             var record = LogRecord.Decode(timed.Bytes);
             rest = rest[^reader.Rest.Length..];
-            return timed.Revision == before.Revision + ((record as CommitsRecord)?.Commits.Count ?? 0)
+            var expected = record switch
+            {
+                CommitsRecord batch => before.Revision + batch.Commits.Count,
+                RevisionBumpRecord bump => Math.Max(before.Revision, bump.Revision),
+                _ => before.Revision,
+            };
+            return timed.Revision == expected
                 ? new BackupRecord(before.Index + 1, timed.Revision, DateTimeOffset.FromUnixTimeMilliseconds(timed.UnixMilliseconds), record, timed.Bytes.Length)
                 : throw new InvalidDataException($"revision {timed.Revision} does not follow revision {before.Revision}");
         }

@@ -122,7 +122,9 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
                     return point;
                 }
 
-                replay.Add(UpTo(revision, (CommitsRecord)next.Record), next.Bytes, cancellationToken);
+                var batch = next.Record as CommitsRecord ?? throw new BackupException(
+                    $"a recovery has skipped revision {revision}: restore revision {point.Revision} or {next.Revision}");
+                replay.Add(UpTo(revision, batch), next.Bytes, cancellationToken);
                 return new RestorePoint(next.Index, revision, next.Time);
             }
         }

@@ -185,6 +185,10 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
             case CompactionRecord compaction:
                 _compactedRevision = compaction.Revision;
                 return 0;
+            case RevisionBumpRecord bump:
+                LastRevision = Math.Max(LastRevision, bump.Revision);
+                _compactedRevision = LastRevision;
+                return 0;
             case CommitsRecord commits:
                 LastRevision += commits.Commits.Count;
                 return commits.Commits.Count;

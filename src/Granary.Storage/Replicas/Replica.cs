@@ -174,7 +174,7 @@ public sealed class Replica : IDisposable
             return;
         }
 
-        if (record is CompactionRecord && InFlight.NeedsHistory())
+        if (record is CompactionRecord or RevisionBumpRecord && InFlight.NeedsHistory())
         {
             Publish(retry);
             InFlight.PinHistory(skipsRecords: false);
@@ -192,6 +192,12 @@ public sealed class Replica : IDisposable
 
         _applier.Apply(index, record);
         RecentRecords?.Append(index, record, _staged.State);
+        if (record is RevisionBumpRecord)
+        {
+            // The feed holds only consecutive revisions.
+            Publish(retry);
+            Feed.SkipTo(State.Revision);
+        }
     }
 
     /// <summary>

@@ -35,6 +35,10 @@ internal sealed class RecordApplier(StagedState staged, VersionWriter versions, 
             case CompactionRecord compaction:
                 staged.State = staged.State with { CompactedRevision = compaction.Revision };
                 break;
+            case RevisionBumpRecord bump:
+                var bumped = Math.Max(staged.State.Revision, bump.Revision);
+                staged.State = staged.State with { Revision = bumped, CompactedRevision = bumped };
+                break;
             case TermRecord term:
                 staged.State = staged.State with
                 {

@@ -23,6 +23,7 @@ public abstract record LogRecord
         Limit = 8,
         Origins = 9,
         LeaseCheckpoint = 10,
+        RevisionBump = 11,
     }
 
     /// <summary>The first cluster version whose members can all apply this record. The leader rejects it in an earlier one.</summary>
@@ -53,6 +54,7 @@ public abstract record LogRecord
             Kind.Limit => new LimitRecord(Protos.Admin.Limit.Parser.ParseFrom(reader.LengthAndBytes())),
             Kind.Origins => OriginsRecord.Decode(ref reader),
             Kind.LeaseCheckpoint => LeaseCheckpointRecord.Decode(ref reader),
+            Kind.RevisionBump => new RevisionBumpRecord(reader.Varint()),
             _ => throw new InvalidDataException($"a log record has the unknown kind {(byte)kind}"),
         };
     }
