@@ -152,6 +152,33 @@ groups:
           summary: "{{ $labels.instance }} has recorded a gap in the backup."
           description: "`granary backup list` shows which points cannot be restored. Raise --backup-buffer-bytes to bridge longer outages of the location."
 
+      # Every member reports every store. These take the best view, because a member that is cut off sees no other.
+      - alert: GranaryNamedStoreUnavailable
+        expr: min by (job, store) (granary_named_store_state) == 4
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The store {{ $labels.store }} is unavailable."
+          description: "`granary store list {{ $labels.store }}` shows the reason and the remedy."
+
+      - alert: GranaryNamedStoreNotReady
+        expr: min by (job, store) (granary_named_store_state) != 1 != 4
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The store {{ $labels.store }} is degraded, or its creation or a move has not completed."
+          description: "`granary store list {{ $labels.store }}` shows the reason and the remedy."
+
+      - alert: GranaryNamedStoreDependsOnOneZone
+        expr: >-
+          min by (job, store) (granary_named_store_critical_zones and granary_named_store_serving_replicas > 1) > 0
+          and on (job) granary_named_store_host_zones >= 3
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The loss of one zone would stop the store {{ $labels.store }}."
+          description: "Start the members that are down, and run `granary store rebalance`."
+
       - alert: GranaryNamedStoreReplicaNotOpen
         expr: granary_named_store_open == 0
         for: 10m

@@ -9,6 +9,8 @@ internal abstract class HttpCall(string method, HttpContext http) : CallContext(
 {
     public override IPEndPoint? RemoteEndPoint => http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null;
 
+    public override LongRunningCalls? ConnectionCalls => http.Features.Get<LongRunningCalls>();
+
     protected HttpContext Http => http;
 
     public override void HoldUntilEnd(IDisposable held) => http.Response.RegisterForDispose(held);

@@ -118,7 +118,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     // The whole start. Each phase adds what it acquires to the resources, which a failure or the stop releases in reverse.
     private async Task RunPhases(CancellationToken cancellationToken)
     {
-        _context.Diagnostics.LogAdvisories(_context.Options);
+        _context.Diagnostics.LogAdvisories(_context.Options.Advisories);
         await _network.Reserve(cancellationToken);
 
         // The two take about as long and use different parts of the machine.
@@ -137,7 +137,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private async Task<WebApplication> BuildApplication(WebApplicationBuilder builder, CancellationToken cancellationToken)
     {
         SecurityComposition.AddTo(builder.Services, _context.Options, _context.Diagnostics.Loggers);
-        await _store.Compose(builder.Services, cancellationToken);
+        await _store.OfferTo(builder.Services, cancellationToken);
         if (_context.ConfigureSilo is { } configureSilo)
         {
             // Last, so that the application's services find everything running when they start.

@@ -47,6 +47,7 @@ internal sealed class PeerRequests(
             PeerRequest.BodyOneofCase.None => request.Publication is null ? new PeerResponse() : null,
             PeerRequest.BodyOneofCase.Status => new PeerResponse { Status = status(from) },
             PeerRequest.BodyOneofCase.Host => new PeerResponse { Host = port.Hosting?.Report(request.Host) },
+            PeerRequest.BodyOneofCase.Relay => new PeerResponse { Relay = port.Hosting?.Probe(from, request.Relay) ?? new() },
             PeerRequest.BodyOneofCase.TakeOver => Yield(from),
             PeerRequest.BodyOneofCase.ReadState or PeerRequest.BodyOneofCase.SwapState =>
                 new PeerResponse { State = await raftLeader.Handle(request).WaitAsync(stopping) },

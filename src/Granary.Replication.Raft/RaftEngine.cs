@@ -22,11 +22,13 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     private static readonly TimeSpan LeaderWait = TimeSpan.FromMilliseconds(500);
 
     private readonly RaftMember _member;
+    private readonly LastSeen _started = new();
     private RaftLogEngine? _records;
 
     private RaftEngine(RaftMember member)
     {
         _member = member;
+        _started.Mark();
         Members = new RaftMemberRegistry(member.Id, member.Options, member.State, member.View, member.Witnesses, member.Lifetime);
     }
 
@@ -53,6 +55,15 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     public bool IsJoined => IsInTouch && (_member.Log.Voters.Ids.Contains(MemberId) || _member.Self is { IsLearner: true });
 
     internal RaftMember Member => _member;
+
+    /// <summary>Unlike <see cref="HasLeader"/>, this stays true during an ordinary election.</summary>
+    internal bool HasRecentLeader => IsRecent(_member.Contact.LastRequest);
+
+    /// <summary>Whether this member's log has not matched a leader's for longer than an election takes.</summary>
+    internal bool IsLagging => !IsRecent(_member.Contact.LastMatch);
+
+    /// <summary>Whether this member has not heard from a leader, although it has run for longer than an election takes.</summary>
+    internal bool IsCutOff => !HasRecentLeader && !IsRecent(_started);
 
     /// <summary>Starts the member's Raft node. At the first start, that founds or joins a cluster.</summary>
     /// <param name="options">The member's settings.</param>
@@ -175,6 +186,13 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     private bool IsInTouch => _member.Registered.IsCompleted
         && (_member.RaftLeader.Won is not null || _member.Contact.LastMatch.IsWithin(_member.Options.Times.ElectionTimeout));
+
+    // A leader receives no requests, so its own term counts too.
+    private bool IsRecent(LastSeen seen)
+    {
+        var election = 3 * _member.Options.Times.ElectionTimeout;
+        return seen.IsWithin(election) || _member.RaftLeader.Won is not null || _member.RaftLeader.LastLed.IsWithin(election);
+    }
 
     private void WaitUntil(Func<bool> holds, CancellationToken cancellationToken)
     {

@@ -93,6 +93,20 @@ internal static class Flags
                 (o, v) => o with { Stores = o.Stores with { MaxStores = (int)FlagValues.Count(v, 0, 1024) } }, IsOwn: true),
             new("deleted-store-retention", "DURATION", "How long the data of a store that this member deletes is kept (default: 24h).",
                 (o, v) => o with { Stores = o.Stores with { DeletedRetention = FlagValues.Duration(v) } }, IsOwn: true),
+            new("zone", "NAME", "This member's failure domain. A store's replicas are put into different zones (default: none).",
+                (o, v) => o with { Stores = o.Stores with { Zone = StoreHostingOptions.ParseZone(v) } }, IsOwn: true),
+            new("store-repair-delay", "DURATION",
+                "Downtime after which a member's replicas are replaced; 0 or off for no repair. " +
+                "The longest among the members applies (default: 10m).",
+                (o, v) => o with { Stores = o.Stores with { RepairDelay = StoreHostingOptions.ParseRepairDelay(v) } }, IsOwn: true),
+            new("reuse-store-ports", "",
+                "When no unused port is left, give a new store a released one, which old clients may still use (default: false).",
+                (o, v) => o with { Stores = o.Stores with { ReusesPorts = FlagValues.Bool(v) } }, IsOwn: true),
+            new("store-raft-log-bytes", "SIZE", "Like --raft-log-bytes, for each named store (default: 4MiB, or that flag if it is less).",
+                (o, v) => o with { Stores = o.Stores with { LogBytes = FlagValues.Bytes(v) } }, IsOwn: true),
+            new("store-backup-buffer-bytes", "SIZE",
+                "Like --backup-buffer-bytes, for each named store (default: 8MiB, or that flag if it is less).",
+                (o, v) => o with { Stores = o.Stores with { BackupBufferBytes = FlagValues.Bytes(v, minimum: 1 << 20) } }, IsOwn: true),
         ]),
         new("PostgreSQL engine",
         [
@@ -113,8 +127,9 @@ internal static class Flags
                 (o, v) => o with { InitialAdvertisePeerUrls = FlagValues.Urls(v) }),
             new("listen-orleans-url", "URL", "URL to listen on for Orleans clients, which have full access. With https://, the peer TLS settings apply (default: none).",
                 (o, v) => o with { ListenOrleansUrl = v.Length == 0 ? null : ListenUrl.Parse(v) }, IsOwn: true),
-            new("heartbeat-interval", "MILLISECONDS", "Time between the leader's heartbeats (default: 100).",
-                (o, v) => o with { Times = o.Times with { HeartbeatInterval = TimeSpan.FromMilliseconds(FlagValues.PositiveInt(v)) } }),
+            new("heartbeat-interval", "MILLISECONDS",
+                "Time between the leader's heartbeats (default: 100, and in a named store a fifth of the election timeout).",
+                (o, v) => WithHeartbeats(o, TimeSpan.FromMilliseconds(FlagValues.PositiveInt(v)))),
             new("election-timeout", "MILLISECONDS", "Time without a heartbeat after which another member becomes the leader (default: 1000).",
                 (o, v) => o with { Times = o.Times with { ElectionTimeout = TimeSpan.FromMilliseconds(FlagValues.PositiveInt(v)) } }),
             new("leader-lease-reads", "", "Serve linearizable reads from the leader's lease, which trusts its clock (default: false).",
@@ -399,6 +414,12 @@ internal static class Flags
         {
             RetentionPeriod = FlagValues.Duration(FlagValues.Number(retention) is >= 0 and var hours ? FormattableString.Invariant($"{hours}h") : retention),
         };
+
+    private static ServerOptions WithHeartbeats(ServerOptions options, TimeSpan interval) => options with
+    {
+        Times = options.Times with { HeartbeatInterval = interval },
+        Stores = options.Stores with { HeartbeatInterval = interval },
+    };
 
     private static string[] StorePatterns(string text) => [.. FlagValues.List(text).Select(StoreHostingOptions.ParsePattern)];
 

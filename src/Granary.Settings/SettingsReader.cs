@@ -126,6 +126,7 @@ internal static class SettingsReader
         options = WithPostgres(options, environment, parser);
         CheckTimes(options.Times);
         StoreHostingOptions.Check(options);
+        options = options with { Stores = options.Stores with { Advisories = [.. StoreHostingOptions.AdvisoriesFor(options, settings)] } };
         BackupSettings.Check(options, settings, warn);
         try
         {

@@ -77,7 +77,7 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
 
     protected static Task AwaitCurrentVersion(MemberGroup group) => Task.WhenAll(group.Servers.Select(server => Eventually.Holds(
         "it knows the version",
-        async () => await RaftGroup.Metric(server, "granary_cluster_version", Cancellation) >= 3,
+        async () => await RaftGroup.Metric(server, "granary_cluster_version", Cancellation) >= NextRelease.Version - 1,
         Generous,
         Cancellation)));
 

@@ -50,7 +50,7 @@ public sealed class UpgradeHoldTests : GroupTest
         }
 
         await AwaitCurrentVersion(group);
-        Assert.Equal((4, false), await VersionOf(group.Servers[2]));
+        Assert.Equal((NextRelease.Version - 1, false), await VersionOf(group.Servers[2]));
 
         async Task RestartAll(string? program, params string[] flags)
         {

@@ -44,7 +44,7 @@ public sealed class StoresTests(Browser browser) : ConsoleTest(browser)
         await Button(Dialog(page), "Delete").ClickAsync();
         await Button(list, "Undelete team-a").ClickAsync();
         await Button(Dialog(page), "Undelete").ClickAsync();
-        await Assertions.Expect(list).ToContainTextAsync("ready");
+        await Assertions.Expect(list).ToContainTextAsync("it has 1 of 3 replicas");
 
         await list.GetByRole(AriaRole.Link).ClickAsync();
         await Assertions.Expect(Row(page, "restored")).ToBeVisibleAsync();

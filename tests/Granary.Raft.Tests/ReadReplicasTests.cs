@@ -19,7 +19,8 @@ public sealed class ReadReplicasTests
 
     [Fact]
     public void A_seventeenth_replica_is_refused() => Assert.Contains(
-        "already has 16", Assert.Throws<EngineFailedException>(() => ReadReplicas.ChooseId(_sixteen, Options("r17", 17))).Message);
+        "already has 16",
+        Assert.Throws<EngineFailedException>(() => ReadReplicas.ChooseId(new() { Cluster = _sixteen }, Options("r17", 17))).Message);
 
     [Fact]
     public void A_replica_replaces_its_predecessor_even_at_the_limit()

@@ -6,7 +6,7 @@ namespace Granary.TestSupport;
 public static class NextRelease
 {
     /// <summary>The cluster version that it supports.</summary>
-    public const int Version = 5;
+    public const int Version = 6;
 
     /// <summary>The table that the schema step creates.</summary>
     public const string Table = "of_next_version";

@@ -10,6 +10,7 @@ public sealed class StoreCluster(RaftGroup group) : IDisposable
     // With the offsets of 20 members, these stay below the ports that servers get.
     private const int FirstPort = 14_000;
     private const int PortsPerMember = 300;
+    private const int Zones = 3;
 
     private readonly Dictionary<string, int> _ports = [];
     private readonly List<IDisposable> _owned = [];
@@ -30,10 +31,21 @@ public sealed class StoreCluster(RaftGroup group) : IDisposable
         await group.StartAll(cancellationToken);
     }
 
+    /// <summary>Starts a voter and a read replica in each of three zones. Member i is in the zone i % 3.</summary>
+    public Task FoundInZones(CancellationToken cancellationToken)
+    {
+        Server[] members = [.. group.Prepare(Zones), .. Enumerable.Range(0, Zones).Select(_ => group.PrepareReadReplica())];
+        Array.ForEach(members, member => Prepare(member).Flags.Add($"--zone={ZoneOf(member)}"));
+        return group.StartAll(cancellationToken);
+    }
+
+    public string ZoneOf(Server server) => $"zone-{IndexOf(server) % Zones}";
+
     /// <summary>Adds and starts a read replica, which hosts stores without changing the default store's quorum.</summary>
-    public async Task<Server> AddHost(CancellationToken cancellationToken)
+    public async Task<Server> AddHost(CancellationToken cancellationToken, params string[] flags)
     {
         var server = Prepare(group.PrepareReadReplica());
+        Array.ForEach(flags, server.Flags.Add);
         await server.StartAgain(cancellationToken);
         return server;
     }
@@ -92,9 +104,9 @@ public sealed class StoreCluster(RaftGroup group) : IDisposable
         return await AwaitReady(store, cancellationToken);
     }
 
-    /// <summary>Waits until all replicas of a store serve, and none is moving.</summary>
+    /// <summary>Waits until all replicas of a store serve, and none is moving. It may have fewer than it wants.</summary>
     public Task<StoreStatus> AwaitReady(string store, CancellationToken cancellationToken) =>
-        Await(store, static status => status.State == StoreStatus.Types.State.Ready, cancellationToken);
+        Await(store, IsSettled, cancellationToken);
 
     /// <exception cref="TimeoutException">The condition does not hold in time. The message has the last status.</exception>
     public async Task<StoreStatus> Await(string store, Func<StoreStatus, bool> holds, CancellationToken cancellationToken)
@@ -134,5 +146,10 @@ public sealed class StoreCluster(RaftGroup group) : IDisposable
 
     public void Dispose() => _owned.ForEach(static owned => owned.Dispose());
 
-    private int OffsetOf(Server server) => group.Servers.TakeWhile(other => other != server).Count() * PortsPerMember;
+    private static bool IsSettled(StoreStatus status) =>
+        status is { State: StoreStatus.Types.State.Ready } or { Condition.Reason: StoreCondition.Types.Reason.MissingReplicas };
+
+    private int OffsetOf(Server server) => IndexOf(server) * PortsPerMember;
+
+    private int IndexOf(Server server) => group.Servers.TakeWhile(other => other != server).Count();
 }

@@ -28,7 +28,8 @@ internal static class AuditedStoreRequest
         StoreUndeleteRequest undelete => [("of", undelete.Name)],
         StoreMoveRequest move => [("of", move.Name), ("from", move.From), ("to", move.To)],
         StoreDrainRequest drain => [("member", drain.Member), ("action", drain.Undo ? "undo" : "")],
-        StoreRecoverRequest recover => [("of", recover.Name), ("member", recover.Member)],
+        StoreRecoverRequest recover =>
+            [("of", recover.Name), ("member", recover.Member), ("action", recover.BumpRevision > 0 ? "bump" : "")],
         StoreRebalanceRequest { DryRun: false } or StoreUploadRequest { Offset: 0 } => [],
         _ => null,
     };

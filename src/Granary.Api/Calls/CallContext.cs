@@ -48,18 +48,16 @@ internal abstract class CallContext(string method)
     public abstract IPEndPoint? RemoteEndPoint { get; }
 
     /// <summary>The origin of the call, in gRPC's notation.</summary>
-    public virtual string Peer => RemoteEndPoint switch
-    {
-        null => "unknown",
-        { AddressFamily: AddressFamily.InterNetwork } remote => $"ipv4:{remote}",
-        var remote => $"ipv6:{remote}",
-    };
+    public virtual string Peer => PeerOf(RemoteEndPoint);
 
     /// <summary>The caller, if the adapter vouches for it. Such a call needs no token.</summary>
     public virtual Caller? TrustedCaller => null;
 
     /// <summary>The user that the connection's verified certificate names, or null.</summary>
     public virtual string? CertificateUser => null;
+
+    /// <summary>Ends the long-running calls of a relayed connection, which can close while its store continues; otherwise null.</summary>
+    public virtual LongRunningCalls? ConnectionCalls => null;
 
     /// <summary>The auth token, or null.</summary>
     public string? Token
@@ -80,6 +78,14 @@ internal abstract class CallContext(string method)
 
     /// <summary>The memory reserved for the response, if the service expects that it may be large.</summary>
     public ResponseReservation? Reservation { get; private set; }
+
+    /// <summary>Writes an address in gRPC's notation.</summary>
+    public static string PeerOf(IPEndPoint? remote) => remote switch
+    {
+        null => "unknown",
+        { AddressFamily: AddressFamily.InterNetwork } => $"ipv4:{remote}",
+        _ => $"ipv6:{remote}",
+    };
 
     /// <summary>Returns the first value of a metadata key, or null.</summary>
     public abstract string? Metadata(string key);

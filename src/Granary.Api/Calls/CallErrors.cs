@@ -27,7 +27,8 @@ internal sealed partial class CallErrors(LongRunningCalls longRunning, ILogger<C
                 return hidesStatusCode && etcd.Error.Code != StatusCode.Unavailable ? Of(StatusCode.Unknown, etcd.Error.Text) : etcd;
 
             // Fail immediately, so that the client tries another member, or reconnects from the revision that it has reached.
-            case OperationCanceledException and not CallerDisconnectedException when !call.CancellationToken.IsCancellationRequested && longRunning.AreEnding:
+            case OperationCanceledException and not CallerDisconnectedException
+                when !call.CancellationToken.IsCancellationRequested && longRunning.IsEnding(call):
                 return new EtcdException(EtcdError.Stopped);
 
             case OperationCanceledException:

@@ -26,14 +26,12 @@ internal sealed class LongRunningCalls : IDisposable
     /// <summary>
     /// Registers a long-running call. The result is canceled when the client disconnects, the deadline passes or the server stops.
     /// </summary>
-    public CancellationTokenSource Begin(CallContext call)
-    {
-        Interlocked.Increment(ref _count);
+    public CancellationTokenSource Begin(CallContext call) => call.ConnectionCalls is { } ofConnection
+        ? CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, Count(call), ofConnection.Count(call))
+        : CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, Count(call));
 
-        // The call counts until its response has been sent, not only until the service method returns.
-        call.HoldUntilEnd(new Ending(this));
-        return CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, _stopping.Token);
-    }
+    /// <summary>Whether a call is being ended, with all others or with those of its connection.</summary>
+    public bool IsEnding(CallContext call) => AreEnding || call.ConnectionCalls is { AreEnding: true };
 
     /// <summary>
     /// Ends all current and future calls. Returns after their clients have been notified.
@@ -57,6 +55,15 @@ internal sealed class LongRunningCalls : IDisposable
     }
 
     public void Dispose() => _stopping.Dispose();
+
+    private CancellationToken Count(CallContext call)
+    {
+        Interlocked.Increment(ref _count);
+
+        // The call counts until its response has been sent, not only until the service method returns.
+        call.HoldUntilEnd(new Ending(this));
+        return _stopping.Token;
+    }
 
     private void End()
     {

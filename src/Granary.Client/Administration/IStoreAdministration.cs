@@ -35,7 +35,7 @@ public interface IStoreAdministration
     /// <summary>Waits until a store admits clients and has a leader. Only the token limits the wait.</summary>
     Task<StoreStatus> WaitUntilReadyAsync(string name, CancellationToken cancellationToken = default);
 
-    /// <summary>Waits until a store is ready, and no replica of it is joining or leaving. Only the token limits the wait.</summary>
+    /// <summary>Waits until a store has a leader, and no replica of it is joining or leaving. Only the token limits the wait.</summary>
     Task<StoreStatus> WaitForMovesAsync(string name, CancellationToken cancellationToken = default);
 
     /// <summary>Lists the stores, or only those of one name, and the members.</summary>
@@ -75,4 +75,9 @@ public interface IStoreAdministration
 
     /// <summary>Continues a store without a quorum from one member's replica. Writes that only the other replicas have are lost.</summary>
     Task RecoverAsync(string name, string member, CancellationToken cancellationToken = default);
+
+    /// <summary>Like <see cref="RecoverAsync"/>, but adds to the revision and compacts, so that no client sees a revision twice.</summary>
+    /// <exception cref="NotSupportedException">The object is an application's own implementation that does not provide it.</exception>
+    Task RecoverAndBumpAsync(string name, string member, ulong bumpRevision, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(RecoverAndBumpAsync)}.");
 }

@@ -15,11 +15,14 @@ internal sealed class StoreAdministration(ICalls calls, TimeProvider time) : ISt
     // Every server accepts this size.
     private const int ChunkBytes = 500 << 10;
 
+    // The cluster version from which a recovery can bump the revision.
+    private const int BumpVersion = 5;
+
     // A restore takes as long as the snapshot needs. Keep-alive pings detect a server that has failed.
     private static readonly TimeSpan RestoreTimeout = TimeSpan.FromDays(1);
 
-    public static bool IsReady(StoreStatus store) =>
-        store.State is StoreStatus.Types.State.Ready or StoreStatus.Types.State.Moving or StoreStatus.Types.State.Degraded;
+    public static bool IsReady(StoreStatus store) => store.Leader.Length > 0
+        && store.State is StoreStatus.Types.State.Ready or StoreStatus.Types.State.Moving or StoreStatus.Types.State.Degraded;
 
     public static bool IsMoving(StoreStatus store) =>
         store.Replicas.Any(static replica => replica.Phase != StoreReplica.Types.Phase.Serving);
@@ -110,7 +113,23 @@ internal sealed class StoreAdministration(ICalls calls, TimeProvider time) : ISt
         Plan(StoreMethods.Rebalance, new StoreRebalanceRequest { DryRun = dryRun }, cancellationToken);
 
     public Task RecoverAsync(string name, string member, CancellationToken cancellationToken) =>
-        calls.Invoke(StoreMethods.Recover, new StoreRecoverRequest { Name = name, Member = member }, cancellationToken);
+        RecoverAndBumpAsync(name, member, bumpRevision: 0, cancellationToken);
+
+    public async Task RecoverAndBumpAsync(string name, string member, ulong bumpRevision, CancellationToken cancellationToken)
+    {
+        // A member of an earlier release would recover without the bump.
+        if (bumpRevision > 0
+            && (await ListAsync(name, includeDeleted: false, cancellationToken).ConfigureAwait(false)).ClusterVersion < BumpVersion)
+        {
+            throw new GranaryException(
+                $"granary: a bump needs cluster version {BumpVersion}: save a snapshot of the store, and create it again with the bump",
+                StatusCode.FailedPrecondition,
+                mayHaveHappened: false);
+        }
+
+        var request = new StoreRecoverRequest { Name = name, Member = member, BumpRevision = bumpRevision };
+        await calls.Invoke(StoreMethods.Recover, request, cancellationToken).ConfigureAwait(false);
+    }
 
     private async Task<IReadOnlyList<PlannedMove>> Plan<TRequest>(
         UnaryMethod<TRequest, StoreMoveResponse> method, TRequest request, CancellationToken cancellationToken)

@@ -22,7 +22,17 @@ internal abstract class ClusterModule(ServerContext server, PeerNetwork network)
 
     public override void AddStoreServices(IServiceCollection services)
     {
-        AddReplication(services);
+        // Starts after the silo, and before the client ports open.
+        services.AddHostedService<ClusterJoin>();
+        services.AddSingleton<MemberDirectory>().AddHostedService(static provider => provider.GetRequiredService<MemberDirectory>());
+        services.AddSingleton(new CorruptionCheckOptions(Options.CorruptCheckTime));
+        services.AddGranaryReplication(_roles, _engine);
+        if (Options.Named is not null)
+        {
+            return;
+        }
+
+        // The default store also looks after the silo.
         services.AddSingleton<PeerProbes>().AddHostedService(static provider => provider.GetRequiredService<PeerProbes>());
         services.AddSingleton<PeerMetrics>().AddSingleton<PeerTraffic>();
         services.AddSingleton<IMembers, ClusterMembers>();
@@ -43,16 +53,6 @@ internal abstract class ClusterModule(ServerContext server, PeerNetwork network)
         var earlierSilos = await _engine.WhenAvailable(() => _engine.ReadSiloAddresses(cancellationToken), logger, cancellationToken);
         SiloIdentity.AddTo(services, clusterId, earlierSilos);
         _engine.AddMembershipTable(services);
-    }
-
-    /// <summary>Adds what every replicated store has. The default store's other services look after the silo.</summary>
-    protected void AddReplication(IServiceCollection services)
-    {
-        // Starts after the silo, and before the client ports open.
-        services.AddHostedService<ClusterJoin>();
-        services.AddSingleton<MemberDirectory>().AddHostedService(static provider => provider.GetRequiredService<MemberDirectory>());
-        services.AddSingleton(new CorruptionCheckOptions(Options.CorruptCheckTime));
-        services.AddGranaryReplication(_roles, _engine);
     }
 
     /// <summary>Opens the replica of a seeded store, and applies the log as far as it is committed.</summary>

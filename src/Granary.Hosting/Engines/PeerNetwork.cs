@@ -3,7 +3,6 @@ using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Raft.Network;
-using Granary.Replication.Raft.Stores;
 using Granary.Security.Tls;
 using Granary.Settings;
 using Orleans.Configuration;
@@ -30,9 +29,6 @@ internal sealed class PeerNetwork : IDisposable
 
     /// <summary>The port that Raft shares with the silo. It stays closed unless Raft starts.</summary>
     public PeerPort Port { get; }
-
-    /// <summary>Completed when the default store's Raft engine has started, which for a single server is only if it grows.</summary>
-    public TaskCompletionSource<StoreCatalog> Catalog { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public SiloConnections Connections { get; } = new();
 

@@ -1,8 +1,11 @@
 using System.Net;
 using Granary.Api;
+using Granary.Hosting.Data;
+using Granary.Hosting.NamedStores.Replicas;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Log;
+using Granary.Replication.Raft.Wire;
 using Granary.Settings;
 
 namespace Granary.Hosting.Engines;
@@ -15,11 +18,13 @@ internal static class RaftEngineSettings
 
     public static RaftEngineOptions Of(ServerOptions options, RaftDirectory directory, IPeerSecurity? tls) => new()
     {
-        Directory = directory,
+        Directory = options.Named is { } named ? ReplicaDirectory.WithRemedy(directory, options, named.Name) : directory,
         Name = options.Name,
         PeerUrls = RaftSettings.PeerUrlsOf(options),
         InitialCluster = RaftSettings.InitialClusterOf(options),
-        Journal = path => LogSizes.For(path, options.MaxRequestBytes),
+        Journal = path => options.Named is null
+            ? LogSizes.For(path, options.MaxRequestBytes)
+            : LogSizes.ForNamedStore(path, options.MaxRequestBytes),
         Security = tls,
         Release = ProductVersion.Granary,
         HoldsUpgrade = options.HoldsUpgrade,
@@ -32,5 +37,16 @@ internal static class RaftEngineSettings
         LogBytes = options.Raft.LogBytes,
         TransferLogBytes = options.Raft.TransferLogBytes,
         WitnessLogBytes = options.Raft.WitnessLogBytes ?? 4 * Math.Max(options.Raft.LogBytes, RaftEngineOptions.DefaultLogBytes),
+        HasNamedStores = Directory.Exists(DataDirectory.NamedStoresIn(options.EffectiveDataDirectory)),
+        Hosting = options is { Named: null, Raft.IsWitness: false } ? HostingOf(options.Stores) : null,
+    };
+
+    private static HostSettings HostingOf(StoreHostingOptions stores) => new()
+    {
+        MaxStores = stores.MaxStores,
+        PortOffset = stores.PortOffset,
+        UrlPatterns = { stores.UrlPatterns },
+        Zone = stores.Zone,
+        RepairDelayMilliseconds = (long)Math.Ceiling(stores.RepairDelay.TotalMilliseconds),
     };
 }

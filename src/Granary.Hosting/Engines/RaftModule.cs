@@ -2,14 +2,13 @@ using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
 using Granary.Replication.Raft;
 using Granary.Replication.Raft.Cluster;
-using Granary.Replication.Raft.Stores;
-using Granary.Replication.Raft.Wire;
 using Granary.Settings;
 
 namespace Granary.Hosting.Engines;
 
 /// <summary>A member of a Raft cluster, with a replica.</summary>
-internal class RaftModule(ServerContext server, PeerNetwork network) : ClusterModule(server, network)
+/// <param name="host">Set for a named store, which has neither a port nor a silo of its own.</param>
+internal sealed class RaftModule(ServerContext server, PeerNetwork network, IReplicaHost? host = null) : ClusterModule(server, network)
 {
     /// <summary>Null until Raft has started.</summary>
     public RaftEngine? Raft { get; private set; }
@@ -51,29 +50,18 @@ internal class RaftModule(ServerContext server, PeerNetwork network) : ClusterMo
 
         var tls = Network.LoadTls();
         var store = disk.Replica?.Store ?? disk.OpenStore();
-        var settings = Adjust(RaftEngineSettings.Of(Options, directory.Raft, tls));
+        var settings = RaftEngineSettings.Of(Options, directory.Raft, tls) with
+        {
+            Host = host,
+            FailsOverGrains = host is null && Server.FailsOverGrains,
+        };
         var engine = Raft = resources.Add(await RaftEngine.Start(settings, Network.Port, store, Loggers, cancellationToken));
         engine.Observe(Server.Diagnostics.Meters);
         await OwnThread.Run(() => engine.Seed(store, fromScratch: false, cancellationToken));
-        if (settings.Host is null)
-        {
-            Network.Catalog.SetResult(new StoreCatalog(engine));
-        }
 
         // The engine flushes the replica itself, in every role.
         var log = LogOptions with { InitialClusterId = engine.ClusterId, MaxReplayBytes = long.MaxValue };
         var storage = await Follow(resources, engine, disk, log, cancellationToken);
         return storage with { Location = $"{directory.Path}, member {engine.MemberId:x} of {engine.Location}" };
     }
-
-    protected virtual RaftEngineOptions Adjust(RaftEngineOptions settings) => settings with
-    {
-        FailsOverGrains = Server.FailsOverGrains,
-        Hosting = new HostSettings
-        {
-            MaxStores = Options.Stores.MaxStores,
-            PortOffset = Options.Stores.PortOffset,
-            UrlPatterns = { Options.Stores.UrlPatterns },
-        },
-    };
 }

@@ -35,9 +35,9 @@ internal sealed partial class Diagnostics : IDisposable
     public void Dispose() => _services?.Dispose();
 
     /// <summary>Logs the warnings about the settings.</summary>
-    public void LogAdvisories(ServerOptions options)
+    public void LogAdvisories(IEnumerable<string> advisories)
     {
-        foreach (var advisory in options.Advisories)
+        foreach (var advisory in advisories)
         {
             LogAdvisory(Logger, advisory);
         }

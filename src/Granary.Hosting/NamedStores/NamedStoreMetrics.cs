@@ -2,13 +2,35 @@ using System.Diagnostics.Metrics;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.NamedStores.Replicas;
 using Granary.Hosting.NamedStores.Routing;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Stores;
+using Granary.Replication.Raft.Wire;
 
 namespace Granary.Hosting.NamedStores;
 
-/// <summary>The default store's series for this member's replicas of named stores. A store's own endpoint has all its others.</summary>
+/// <summary>The default store's series about named stores. A store's own endpoint has all its others.</summary>
 internal static class NamedStoreMetrics
 {
-    public static void Observe(IMeterFactory meters, Func<IEnumerable<ReplicaRunner>> runners, StoreRouter router)
+    /// <summary>Adds the series that every member has for every store, so that one without a running replica has them too.</summary>
+    public static void ObserveHealth(IMeterFactory meters, StoreMonitor monitor, StoreCatalog catalog)
+    {
+        var meter = meters.Create(ServerInstruments.MeterName);
+        Gauge("state", "0 creating, 1 ready, 2 moving, 3 degraded, 4 unavailable.", static health => (long)health.State);
+        Gauge("reason", "Why the store is not ready, as in StoreCondition; 0 if it is.", static health => (long)health.Condition.Reason);
+        Gauge("serving_replicas", "The store's replicas that serve.", static health => health.Condition.ServingReplicas);
+        Gauge("wanted_replicas", "The replicas that the store should have.", static health => health.Store.WantedReplicas);
+        Gauge("critical_zones", "Zones whose loss alone would stop the store.", static health => health.Condition.CriticalZones.Count);
+        meter.CreateObservableGauge(
+            SeriesLimits.NamedStorePrefix + "host_zones", () => CountZones(catalog.State), description: "Zones that can host stores.");
+
+        void Gauge(string name, string description, Func<StoreHealth, long> read) => meter.CreateObservableGauge(
+            SeriesLimits.NamedStorePrefix + name,
+            () => monitor.Stores.Select(health => Of(health.Store, read(health))),
+            description: description);
+    }
+
+    /// <summary>Adds the series of this member's replicas.</summary>
+    public static void ObserveReplicas(IMeterFactory meters, Func<IEnumerable<ReplicaRunner>> runners, StoreRouter router)
     {
         var meter = meters.Create(ServerInstruments.MeterName);
         Gauge("open", "1 if this member's replica is open, otherwise 0.", static runner => runner.Storage is null ? 0 : 1);
@@ -24,7 +46,7 @@ internal static class NamedStoreMetrics
         Gauge("backup_lag_seconds", "Age of the oldest change that the store's backup cannot restore yet.",
             static runner => (long?)runner.BackupLag?.TotalSeconds);
         meter.CreateObservableGauge(
-            "granary.connections.relayed", () => router.RelayedCount, description: "Client connections relayed to another member.");
+            "granary.connections.relayed", () => router.Relays.Count, description: "Client connections relayed to another member.");
 
         void Gauge(string name, string description, Func<ReplicaRunner, long?> read) => meter.CreateObservableGauge(
             SeriesLimits.NamedStorePrefix + name,
@@ -32,7 +54,12 @@ internal static class NamedStoreMetrics
                 from runner in runners()
                 let value = read(runner)
                 where value is not null
-                select new Measurement<long>(value.Value, new KeyValuePair<string, object?>("store", runner.Row.Name)),
+                select Of(runner.Row, value.Value),
             description: description);
     }
+
+    private static Measurement<long> Of(StoreRow store, long value) => new(value, new KeyValuePair<string, object?>("store", store.Name));
+
+    private static int CountZones(ClusterState state) => state.Members.Where(static member => member.Hosting is { MaxStores: > 0 })
+        .Select(member => state.ZoneOf(member.Id)).Except([""]).Count();
 }

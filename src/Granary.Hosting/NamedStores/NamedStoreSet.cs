@@ -11,7 +11,7 @@ using Granary.Replication.Raft.Wire;
 namespace Granary.Hosting.NamedStores;
 
 /// <summary>Makes this process follow the catalog: it runs the replicas that are placed here, and listens on all stores' ports.</summary>
-/// <remarks>Without stores it has no timer, no thread and no socket.</remarks>
+/// <remarks>Without stores or their files, it has no timer, no thread and no socket.</remarks>
 internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
 {
     private static readonly TimeSpan ReviewInterval = TimeSpan.FromSeconds(1);
@@ -23,8 +23,9 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
     private readonly StoreListeners _listeners;
     private readonly StorePorts _ports;
     private readonly StoreCleanup _cleanup;
+    private readonly StoreMonitor _monitor;
     private readonly Signal _runnerEnded = new();
-    private bool _hasMetrics;
+    private bool _hasHadStores;
 
     public NamedStoreSet(StoreEnvironment environment, StoreListeners listeners)
     {
@@ -32,6 +33,7 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
         _listeners = listeners;
         _ports = new StorePorts(environment.Options, listeners, environment.Server.Diagnostics.Loggers.CreateLogger<StorePorts>());
         _cleanup = new StoreCleanup(environment);
+        _monitor = new StoreMonitor(environment, environment.Server.Diagnostics.Loggers.CreateLogger<StoreMonitor>());
         Router = new StoreRouter(environment, id => _runners.GetValueOrDefault(id)?.Clients);
     }
 
@@ -58,15 +60,14 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
     public Task CloseToClients()
     {
         _ports.Close();
-        Router.Close();
-        return Task.WhenAll(_runners.Values.Select(static runner => runner.Clients?.Close() ?? Task.CompletedTask));
+        return Task.WhenAll([Router.Close(), .. _runners.Values.Select(static runner => runner.Clients?.Close() ?? Task.CompletedTask)]);
     }
 
     // The replicas hand over their leaderships concurrently, even after the shutdown timeout.
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(CancellationToken.None);
-        await Task.WhenAll([.. _runners.Values.Select(static runner => runner.Stop(isRetired: false)), _cleanup.Running]);
+        await Task.WhenAll([.. _runners.Values.Select(static runner => runner.Stop(isRetired: false)), _cleanup.Running, _monitor.Running]);
         Environment.Dispose();
     }
 
@@ -83,23 +84,34 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
         Shortage = Environment.Shortage() ?? "",
     };
 
+    public RelayStatus Probe(ulong relay, RelayProbe probe)
+    {
+        foreach (var store in probe.ClosingStores)
+        {
+            _runners.GetValueOrDefault(store)?.Clients?.CloseRelayedBy(relay);
+        }
+
+        var usable = _runners.Where(static one => one.Value is { HasLeader: true, Clients.IsOpen: true });
+        return new RelayStatus { StoresWithLeader = { usable.Select(static one => one.Key) } };
+    }
+
     public bool Serves(ulong storeId) => Router.Serves(storeId);
 
-    public Task ServeRelayed(RelayedClient client, IDuplexPipe connection, CancellationToken cancellationToken) =>
-        RelayedConnection.Serve(client, connection, _listeners.Relayed, cancellationToken);
+    public Task ServeRelayed(ulong relay, RelayedClient client, IDuplexPipe connection, CancellationToken cancellationToken) =>
+        RelayedConnection.Serve(relay, client, connection, _listeners.Relayed, cancellationToken);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        var catalog = await Environment.Network.Catalog.Task.WaitAsync(stoppingToken);
+        var catalog = await Environment.WhenCatalog.WaitAsync(stoppingToken);
         while (!stoppingToken.IsCancellationRequested)
         {
-            Task[] changes = [catalog.NextChange, _runnerEnded.Next];
+            Task[] changes = [catalog.NextChange, _runnerEnded.Next, Environment.Directories.RootCreated];
             var state = catalog.State;
             Follow(state);
-            Router.Review(state);
-            var isCleaning = _cleanup.StartIfDue(state, _runners.Keys, stoppingToken);
+            var hasFiles = _cleanup.StartIfDue(state, _runners.Keys, stoppingToken);
+            var isMonitoring = _monitor.StartIfDue(stoppingToken);
             using var woken = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
-            var interval = state.Stores.Count > 0 || isCleaning ? ReviewInterval : Timeout.InfiniteTimeSpan;
+            var interval = state.Stores.Count > 0 || hasFiles || isMonitoring ? ReviewInterval : Timeout.InfiniteTimeSpan;
             await Task.WhenAny([.. changes, Task.Delay(interval, CoarseClock.Instance, woken.Token)]);
             await woken.CancelAsync();
         }
@@ -132,11 +144,15 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
             _ = runner.Ended.ContinueWith(_ => _runnerEnded.Notify(), TaskScheduler.Default);
         }
 
+        Router.Review(state);
         _ports.Follow(state.LiveStores().Select(static store => store.Port));
-        if (state.Stores.Count > 0 && !_hasMetrics)
+        if (state.Stores.Count > 0 && !_hasHadStores)
         {
-            _hasMetrics = true;
-            NamedStoreMetrics.Observe(Environment.Server.Diagnostics.Meters, () => _runners.Values, Router);
+            _hasHadStores = true;
+            var diagnostics = Environment.Server.Diagnostics;
+            diagnostics.LogAdvisories(Environment.Options.Stores.Advisories);
+            NamedStoreMetrics.ObserveHealth(diagnostics.Meters, _monitor, Environment.Catalog);
+            NamedStoreMetrics.ObserveReplicas(diagnostics.Meters, () => _runners.Values, Router);
         }
     }
 }

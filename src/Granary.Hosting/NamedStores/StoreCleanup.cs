@@ -17,13 +17,14 @@ internal sealed class StoreCleanup(StoreEnvironment environment)
 
     public void RequestSweep() => _swept.Forget();
 
-    /// <summary>Returns whether the caller should call again soon, because a cleanup is in progress.</summary>
+    /// <summary>Returns whether the caller should call again soon, because there may be files that expire.</summary>
     /// <param name="inUse">The stores that have a runner.</param>
     public bool StartIfDue(ClusterState state, ICollection<ulong> inUse, CancellationToken stopping)
     {
         // Only one member's clock decides.
         var mustPurge = environment.Catalog.IsLeader && state.Stores.Any(IsExpired);
-        var mustSweep = (state.Sequence != _sweptSequence || !_swept.IsWithin(SweepInterval)) && environment.Directories.Exists;
+        var hasFiles = environment.Directories.Exists;
+        var mustSweep = hasFiles && (state.Sequence != _sweptSequence || !_swept.IsWithin(SweepInterval));
         if (Running.IsCompleted && (mustPurge || mustSweep))
         {
             _sweptSequence = state.Sequence;
@@ -31,7 +32,7 @@ internal sealed class StoreCleanup(StoreEnvironment environment)
             Running = Run(mustPurge, inUse, stopping);
         }
 
-        return mustSweep || !Running.IsCompleted;
+        return hasFiles;
     }
 
     private static bool IsExpired(StoreRow store) => store.IsDeleted() && store.PurgeAt <= DateTime.UtcNow.Ticks;

@@ -3,6 +3,7 @@ using System.Globalization;
 using Granary.Files;
 using Granary.Hosting.Data;
 using Granary.Mvcc;
+using Granary.Replication;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
 using Granary.Settings;
@@ -28,6 +29,10 @@ internal sealed partial class StoreDirectories(ServerOptions options, ILogger lo
     private readonly Lock _gate = new();
     private readonly ConcurrentDictionary<ulong, byte> _pinned = new();
     private readonly HashSet<string> _reported = [];
+    private readonly Signal _rootCreated = new();
+
+    /// <summary>Completes when the folder of all stores is next created, as by a cluster's first upload.</summary>
+    public Task RootCreated => _rootCreated.Next;
 
     public bool Exists => Directory.Exists(_root);
 
@@ -43,6 +48,7 @@ internal sealed partial class StoreDirectories(ServerOptions options, ILogger lo
         if (!Exists)
         {
             DurableFiles.CreateDirectory(_root);
+            _rootCreated.Notify();
         }
     }
 

@@ -10,7 +10,8 @@ using Granary.Storage.Stores.Rocks;
 namespace Granary.Hosting.NamedStores;
 
 /// <summary>What the named stores of one process share.</summary>
-internal sealed class StoreEnvironment(ServerContext server, PeerNetwork network, IServiceProvider services) : IDisposable
+internal sealed class StoreEnvironment(ServerContext server, PeerNetwork network, Task<StoreCatalog> catalog, IServiceProvider services)
+    : IDisposable
 {
     // What one more replica may need, with a margin.
     private const int ThreadsPerReplica = 32;
@@ -38,11 +39,13 @@ internal sealed class StoreEnvironment(ServerContext server, PeerNetwork network
     /// <summary>Limits the replicas that fetch their store concurrently.</summary>
     public SemaphoreSlim Transfers { get; } = new(3);
 
-    public bool HasCatalog => network.Catalog.Task.IsCompleted;
+    public Task<StoreCatalog> WhenCatalog => catalog;
+
+    public bool HasCatalog => catalog.IsCompleted;
 
     /// <exception cref="Mvcc.Errors.EtcdException">The default store has another engine.</exception>
     public StoreCatalog Catalog => HasCatalog
-        ? network.Catalog.Task.Result
+        ? catalog.Result
         : throw CatalogErrors.Refused("named stores need the Raft engine" + (Options.Engine == Engine.Embedded
             ? ": restart this server with --engine=raft, which keeps its data"
             : $", and this server has --engine={Options.Engine.ToString().ToLowerInvariant()}"));
@@ -52,7 +55,7 @@ internal sealed class StoreEnvironment(ServerContext server, PeerNetwork network
     /// <summary>Why this member cannot open another replica; null if it can.</summary>
     public string? Shortage()
     {
-        if (server.Disk.Capacity() != DiskCapacity.Writes || !server.Disk.HasSpaceForTemporary())
+        if (server.Disk.Capacity() != DiskCapacity.Writes || !server.Disk.HasSpaceForAnotherStore())
         {
             return "has too little disk space";
         }

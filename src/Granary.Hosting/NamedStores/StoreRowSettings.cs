@@ -30,7 +30,7 @@ internal static partial class StoreRowSettings
 
     /// <summary>Returns a new row with a member's defaults.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">The name is invalid.</exception>
-    public static StoreRow New(string name, ServerOptions member)
+    public static StoreRow New(string name, StoreSettings? settings, ServerOptions member)
     {
         Require(
             Label().IsMatch(name),
@@ -40,21 +40,20 @@ internal static partial class StoreRowSettings
         {
             Id = RandomId.New(),
             Name = name,
-            WantedReplicas = 3,
+            WantedReplicas = settings is { HasReplicas: true } ? settings.Replicas : 3,
             QuotaBytes = member.QuotaBackendBytes,
             RetentionMilliseconds = (long)Math.Ceiling(member.AutoCompaction.RetentionPeriod.TotalMilliseconds),
             RetentionRevisions = member.AutoCompaction.RetentionRevisions,
         };
     }
 
-    /// <summary>Copies the settings that are present.</summary>
+    /// <summary>Copies the settings that are present. The number of replicas is only checked, because it needs a plan.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">One is invalid.</exception>
     public static void Apply(StoreSettings settings, StoreRow row, ServerOptions member)
     {
         if (settings.HasReplicas)
         {
             Require(settings.Replicas is 1 or 3 or 5, $"a store has 1, 3 or 5 replicas, not {settings.Replicas}");
-            row.WantedReplicas = settings.Replicas;
         }
 
         if (settings.HasPort && (settings.Port != row.Port || settings.Port == 0))

@@ -18,11 +18,10 @@ internal static class ProcessComposition
             options, server.Diagnostics.Meters, hasApplication: server.ConfigureSilo is not null);
         var services = builder.Services;
         services.AddSingleton(options).AddSingleton(server.Restart).AddSingleton(store);
-        services.AddSingleton<IHostedService>(new HostedStep(_ => store.StartBackup(), _ => store.StopBackup()));
         builder.UseOrleans(silo => silo.UseGranary(server, network, store));
 
         // Named stores start after the default store, whose state has their catalog, and stop before it.
-        NamedStoreComposition.AddTo(services, server, network);
+        NamedStoreComposition.AddTo(services, server, network, store.Catalog);
         if (server.IsProgram)
         {
             // Notifies systemd of readiness and shutdown. The configured log format is kept.

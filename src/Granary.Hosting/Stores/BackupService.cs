@@ -4,19 +4,20 @@ using Granary.Snapshots;
 
 namespace Granary.Hosting.Stores;
 
-/// <summary>Runs the <see cref="BackupAgent"/> for the lifetime of the store.</summary>
-internal sealed class BackupService(BackupAgent agent) : IDisposable
+/// <summary>Runs the <see cref="BackupAgent"/> until the store closes, which is after the silo has made its last write.</summary>
+internal sealed class BackupService(BackupAgent agent) : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
-    public static void AddTo(IServiceCollection services, ServerOptions options)
+    public static void AddTo(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)
     {
         services.AddSingleton(options.Backup).AddSingleton<BackupMonitor>();
         if (options.Backup.Url is not null)
         {
             var member = new SnapshotMember(0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls);
-            services.AddSingleton(provider => ActivatorUtilities.CreateInstance<BackupAgent>(provider, member));
+            var logger = loggers.CreateLogger<BackupAgent>();
+            services.AddSingleton(provider => ActivatorUtilities.CreateInstance<BackupAgent>(provider, member, logger));
             services.AddSingleton<BackupService>();
         }
     }
@@ -24,17 +25,9 @@ internal sealed class BackupService(BackupAgent agent) : IDisposable
     public void Start() => _running = agent.Run(_stopping.Token);
 
     // A hung network file system cannot be interrupted, so the wait is limited. After the cancellation, the agent no longer starts to read the store.
-    public async Task Stop()
+    public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
         await _running.WaitAsync(2 * BackupAgent.FinalUploadTimeout, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    public void Dispose()
-    {
-        if (_running.IsCompleted)
-        {
-            _stopping.Dispose();
-        }
     }
 }

@@ -21,7 +21,12 @@ namespace Granary.Hosting.Stores;
 /// until the change is complete. The store's container is closed, so the services that only a member has get a second one.
 /// </remarks>
 internal sealed partial class ClusterGrowth(
-    ServerContext server, PeerNetwork network, ResourceStack resources, EmbeddedStorage storage, StoreContainer store) : IClusterGrowth
+    ServerContext server,
+    PeerNetwork network,
+    ResourceStack resources,
+    EmbeddedStorage storage,
+    StoreContainer store,
+    Action<RaftModule> onRaft) : IClusterGrowth
 {
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _gate = new();
@@ -119,6 +124,7 @@ internal sealed partial class ClusterGrowth(
             await RaftConversion.Convert(options, storage.Disk, CloseLog, Silo.ClusterId);
             var raft = new RaftModule(server with { Options = options }, network);
             var replicated = await raft.StartMember(resources, storage.Disk, stopping);
+            onRaft(raft);
             _ = ReportFailure(raft, replicated);
 
             var member = await ComposeMember(raft, replicated, options, peer, stopping);
@@ -130,7 +136,7 @@ internal sealed partial class ClusterGrowth(
             _members = member.GetRequiredService<IMembers>();
             storage.Log.ContinueAs(replicated.Log);
             storage.Leadership.ContinueAs(replicated.Leadership);
-            server.Diagnostics.LogAdvisories(options);
+            server.Diagnostics.LogAdvisories(options.Advisories);
             LogGrown(server.Diagnostics.Logger, replicated.Location);
             if (!HasAddress(peer))
             {

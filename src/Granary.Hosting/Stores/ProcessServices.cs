@@ -8,8 +8,10 @@ using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Leases;
 using Granary.Grains.Watches;
 using Granary.Hosting.Lifetime;
+using Granary.Hosting.Listening;
 using Granary.Hosting.Membership;
 using Granary.Mvcc.Auth;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -20,31 +22,30 @@ namespace Granary.Hosting.Stores;
 /// <summary>The services of the process that a store's services may use. They can resolve no others.</summary>
 internal static class ProcessServices
 {
-    private static readonly Type[] Shared =
+    private static readonly Type[] OfAllStores =
     [
-        // The host.
-        typeof(IHostApplicationLifetime), typeof(ServerRestart), typeof(TimeProvider), typeof(LeaseClock), typeof(ILoggerFactory),
-        typeof(IMeterFactory),
+        typeof(TimeProvider), typeof(LeaseClock), typeof(IConfiguration),
 
         // The silo.
         typeof(IGrainFactory), typeof(ILocalSiloDetails), typeof(ISiloStatusOracle), typeof(IClusterMembershipService),
         typeof(IMembershipTable), typeof(IOptions<ClusterMembershipOptions>), typeof(SerializerSessionPool), typeof(SiloFailure),
         typeof(IClusterManifestProvider),
 
-        // The client ports. The last two exist only if they are configured.
-        typeof(IBoundPorts), typeof(LongRunningCalls), typeof(AuditLog), typeof(IIdentityProviders),
+        // The client ports. The audit log exists only if it is configured.
+        typeof(IBoundPorts), typeof(ConnectionLimit), typeof(WatchBudget), typeof(AuditLog),
+    ];
 
-        // Only the default store gets this.
-        typeof(IStoreAdministration),
-
-        // The budgets.
-        typeof(ScanSlots), typeof(ResponseBudget), typeof(WatchBudget),
+    // A named store registers its own, or has none.
+    private static readonly Type[] OfDefaultStore =
+    [
+        typeof(IHostApplicationLifetime), typeof(ILoggerFactory), typeof(IMeterFactory), typeof(LongRunningCalls), typeof(ScanSlots),
+        typeof(ResponseBudget), typeof(ServerRestart), typeof(IIdentityProviders), typeof(IStoreAdministration),
     ];
 
     /// <summary>Adds those that the store has not registered itself. They are instances, so the store does not dispose of them.</summary>
-    public static void AddTo(IServiceCollection store, IServiceProvider process)
+    public static void AddTo(IServiceCollection store, IServiceProvider process, bool isNamed)
     {
-        foreach (var type in Shared)
+        foreach (var type in isNamed ? OfAllStores : OfAllStores.Concat(OfDefaultStore))
         {
             if (process.GetService(type) is { } service)
             {
@@ -52,7 +53,6 @@ internal static class ProcessServices
             }
         }
 
-        // AddLogging would also add IOptions<T>, whose defaults would hide the silo's options from a grain.
         store.AddSingleton(typeof(ILogger<>), typeof(Logger<>));
     }
 }

@@ -10,6 +10,7 @@ using Granary.Mvcc.Auth;
 using Granary.Security.Jwt;
 using Granary.Settings;
 using Granary.Streams.Registry;
+using Granary.Streams.Subscribers;
 
 namespace Granary.Hosting.Stores;
 
@@ -23,11 +24,12 @@ internal static class StoreComposition
         var options = server.Options;
         services.AddSingleton(options).AddSingleton(storage.TemporarySpace);
         services.AddGranaryStore(GrainSettings.Of(options), storage.Replica, storage.Log, storage.Leadership);
+        services.AddSingleton<WatchSubscriber>().AddSingleton<WatchStreamMetrics>();
         engine.AddStoreServices(services);
         services.AddGranaryApi(ApiSettings.Of(options));
         services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();
         AddTokens(services, options, server.Diagnostics.Loggers);
-        BackupService.AddTo(services, options);
+        BackupService.AddTo(services, options, server.Diagnostics.Loggers);
     }
 
     private static void AddTokens(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)

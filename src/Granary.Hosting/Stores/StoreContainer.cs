@@ -31,9 +31,9 @@ internal sealed class StoreContainer : IServiceProvider, IAsyncDisposable
     }
 
     /// <summary>Adds the <see cref="ProcessServices"/>, which therefore cannot depend on a service that this container creates.</summary>
-    public void Build(IServiceProvider process)
+    public void Build(IServiceProvider process, bool isNamed = false)
     {
-        ProcessServices.AddTo(Registrations, process);
+        ProcessServices.AddTo(Registrations, process, isNamed);
         _provider = Registrations.BuildServiceProvider();
         HostedServices = [.. _provider.GetServices<IHostedService>()];
     }

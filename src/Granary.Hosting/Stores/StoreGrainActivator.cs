@@ -4,7 +4,8 @@ using Orleans.Metadata;
 
 namespace Granary.Hosting.Stores;
 
-/// <summary>Creates the grains of one class with the services of their store. The silo supplies the rest, such as the context.</summary>
+/// <summary>Creates the grains of one class with the services of their store.</summary>
+/// <remarks>It never falls back to the silo's container, which has the default store's services.</remarks>
 internal sealed class StoreGrainActivator(
     [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] Type grainClass,
     GrainTypeResolver types,
@@ -28,7 +29,7 @@ internal sealed class StoreGrainActivator(
     public object CreateInstance(IGrainContext context)
     {
         var store = StoreOf(context) is not 0 and var id ? named.Add(id, context) : defaultStore;
-        return _create(new GrainServices(store, context.ActivationServices), arguments: null);
+        return _create(new GrainServices(store, context), arguments: null);
     }
 
     public async ValueTask DisposeInstance(IGrainContext context, object instance)
@@ -46,8 +47,8 @@ internal sealed class StoreGrainActivator(
 
     private static ulong StoreOf(IGrainContext context) => StoreGrainKey.Store(context.GrainId.Key.ToString());
 
-    private sealed class GrainServices(IServiceProvider store, IServiceProvider activation) : IServiceProvider
+    private sealed class GrainServices(IServiceProvider store, IGrainContext context) : IServiceProvider
     {
-        public object? GetService(Type serviceType) => store.GetService(serviceType) ?? activation.GetService(serviceType);
+        public object? GetService(Type serviceType) => serviceType == typeof(IGrainContext) ? context : store.GetService(serviceType);
     }
 }

@@ -3,6 +3,7 @@ using Granary.Hosting.Data;
 using Granary.Hosting.Engines;
 using Granary.Hosting.Lifetime;
 using Granary.Replication.Engines;
+using Granary.Replication.Raft.Stores;
 using Granary.Settings;
 using Orleans.Configuration;
 
@@ -10,19 +11,27 @@ namespace Granary.Hosting.Stores;
 
 /// <summary>Opens, runs and closes one store: its engine, replica, roles, services, request pipeline and backup.</summary>
 /// <remarks>
-/// The server calls the methods in the order of this file, between its own steps. The silo needs the open engine for its membership table,
-/// and the store's services need the running silo for their grains. The store therefore opens before the silo exists, starts after it,
-/// stops before it, and closes last.
+/// Every store takes the same steps, and has one container:
+/// <list type="number">
+/// <item><see cref="Open"/> opens its files and its engine, and registers its services.</item>
+/// <item><see cref="Build"/> creates those services. They see only each other and the <see cref="ProcessServices"/>.</item>
+/// <item><see cref="Start"/> joins its cluster, for which its grains need a running silo.</item>
+/// </list>
+/// A named store takes them in a row. The default store's engine has the silo's membership table, so the server creates the silo between
+/// them. That store opens before the silo exists, starts after it, stops before it, and closes last.
 /// </remarks>
 internal sealed class StoreHost(ServerContext server, PeerNetwork network, EngineModule engine) : IAsyncDisposable
 {
     private readonly ResourceStack _resources = new();
     private readonly StoreContainer _container = new();
+    private readonly TaskCompletionSource<StoreCatalog> _catalog = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ClusterGrowth? _growth;
-    private BackupService? _backup;
 
     /// <summary>The replica and the log; null until they are open.</summary>
     public ServerStorage? Storage { get; private set; }
+
+    /// <summary>The default store has the catalog of named stores once it is on Raft. A single server gets it only if it grows.</summary>
+    public Task<StoreCatalog> Catalog => _catalog.Task;
 
     /// <summary>The registrations of the store's services, which can be changed until <see cref="Build"/>.</summary>
     public IServiceCollection Registrations => _container.Registrations;
@@ -41,7 +50,7 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
     /// <inheritdoc cref="EngineModule.RestartsFailedSilo"/>
     public bool RestartsFailedSilo => engine.RestartsFailedSilo || _growth?.Members is not null;
 
-    /// <summary>Opens the engine, the replica and the log.</summary>
+    /// <summary>Opens the engine, the replica and the log, and registers the services.</summary>
     /// <exception cref="SettingsException">The data cannot be used.</exception>
     /// <exception cref="EngineFailedException">The engine cannot start.</exception>
     public async Task Open(CancellationToken cancellationToken)
@@ -55,20 +64,23 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
             throw new SettingsException(SystemErrors.Describe(exception));
         }
 
+        StoreComposition.AddTo(Registrations, server, engine, Storage);
         if (engine is EmbeddedModule { Storage: { } embedded })
         {
-            _growth = new ClusterGrowth(server, network, _resources, embedded, _container);
+            _growth = new ClusterGrowth(server, network, _resources, embedded, _container, OpenCatalog);
             Registrations.AddSingleton<IClusterGrowth>(_growth);
         }
+        else if (engine is RaftModule raft && server.Options.Named is null)
+        {
+            OpenCatalog(raft);
+        }
+
+        void OpenCatalog(RaftModule module) => _catalog.SetResult(new StoreCatalog(module.Raft!));
     }
 
-    /// <summary>
-    /// Registers the store's services, and offers them to the process: to its HTTP adapters, its stream providers and an embedding
-    /// application. The silo gets its membership from the engine.
-    /// </summary>
-    public Task Compose(IServiceCollection process, CancellationToken cancellationToken)
+    /// <summary>Offers the default store's services to the process and an embedding application, and its membership to the silo.</summary>
+    public Task OfferTo(IServiceCollection process, CancellationToken cancellationToken)
     {
-        StoreComposition.AddTo(Registrations, server, engine, Storage!);
         _container.ExportTo(process);
         return engine.AddSiloMembership(process, cancellationToken);
     }
@@ -76,23 +88,19 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
     /// <summary>Creates the store's services, once those of the process exist.</summary>
     public void Build(IServiceProvider process)
     {
-        _container.Build(process);
-        _backup = _container.GetService<BackupService>();
+        _container.Build(process, isNamed: server.Options.Named is not null);
         if (_container.GetService<SiloConnectionOptions>() is { } middleware)
         {
             network.Connections.Use(middleware);
         }
     }
 
-    /// <summary>Starts the backup, before the silo.</summary>
-    public Task StartBackup()
-    {
-        _backup?.Start();
-        return Task.CompletedTask;
-    }
-
     /// <summary>Starts the background work, and joins the cluster. The store can serve requests when this returns.</summary>
-    public Task Start(CancellationToken cancellationToken) => _container.Start(cancellationToken);
+    public Task Start(CancellationToken cancellationToken)
+    {
+        _container.GetService<BackupService>()?.Start();
+        return _container.Start(cancellationToken);
+    }
 
     /// <summary>Completes with the reason when the log, the replica or the engine has failed.</summary>
     public async Task<string> WhenFailed()
@@ -116,9 +124,6 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
             await _container.Stop(cancellationToken);
         }
     }
-
-    /// <summary>Stops the backup after the silo, so that it uploads the last write.</summary>
-    public Task StopBackup() => _backup?.Stop() ?? Task.CompletedTask;
 
     /// <summary>Disposes of the services, and closes whatever has been opened.</summary>
     public async ValueTask DisposeAsync()

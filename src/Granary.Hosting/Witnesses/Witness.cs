@@ -23,7 +23,7 @@ internal static partial class Witness
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken)
     {
         using var diagnostics = new Diagnostics(options);
-        diagnostics.LogAdvisories(options);
+        diagnostics.LogAdvisories(options.Advisories);
         var directory = DataDirectory.Open(options);
         if (directory.Raft.Exists ? !directory.Raft.IsOfWitness : Directory.Exists(directory.Store) || directory.HasLog)
         {

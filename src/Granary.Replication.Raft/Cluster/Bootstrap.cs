@@ -129,17 +129,13 @@ public static partial class Bootstrap
         }
 
         var others = state.Members.Where(row => row.Id != self.Id).ToList();
+        ForceStores(state, self.Id, logger);
         others.ForEach(row => state.RemoveMember(row.Id));
         self.IsLearner = false;
         self.IsLeaving = false;
         state.Sequence = state.Sequence + ForcedSequenceJump;
         self.PeerUrls.Clear();
         self.PeerUrls.Add(options.PeerUrls);
-        foreach (var store in state.Stores)
-        {
-            store.TryForce(self.Id);
-        }
-
         await log.ForceSoleVoter(self.Id, EntryPayload.OfState(state));
         if (options.Host is null)
         {
@@ -154,6 +150,38 @@ public static partial class Bootstrap
             LogDiscarded(logger, lastRecord.Value, string.Join(", ", names));
         }
     }
+
+    // A refusal would leave no way out: without a quorum, no store can be moved or purged. No directory is deleted.
+    private static void ForceStores(ClusterState state, ulong self, ILogger logger)
+    {
+        foreach (var store in state.Stores)
+        {
+            var hosts = store.Replicas.Where(replica => replica.Host != self).Select(replica => state.NameOf(replica.Host));
+            var others = string.Join(", ", hosts);
+            if (!store.TryForce(self))
+            {
+                LogStranded(logger, store.Name, store.Id, others);
+            }
+            else if (others.Length > 0)
+            {
+                LogRecovered(logger, store.Name, store.Id, others);
+            }
+        }
+    }
+
+    [LoggerMessage(
+        12,
+        LogLevel.Error,
+        "--force-new-cluster leaves the store {Store} without a replica. Its only data is in stores/{Id:x16} on {Members}: " +
+        "keep those directories, and see \"Lost quorum\" in the manual of named stores.")]
+    private static partial void LogStranded(ILogger logger, string store, ulong id, string members);
+
+    [LoggerMessage(
+        13,
+        LogLevel.Warning,
+        "--force-new-cluster continues the store {Store} from this member's replica. stores/{Id:x16} on {Members} may have later writes, " +
+        "whose revisions are used again. To prevent that, create the store again from a snapshot, with --bump-revision.")]
+    private static partial void LogRecovered(ILogger logger, string store, ulong id, string members);
 
     [LoggerMessage(10, LogLevel.Warning, "--force-new-cluster has removed {Count} other members. Remove the flag now: it does the same at every start.")]
     private static partial void LogForced(ILogger logger, int count);
@@ -184,7 +212,7 @@ public static partial class Bootstrap
             var (found, failure) = await Discover(options, cancellationToken);
             if (found is { IsConfirmed: true, Cluster: var cluster })
             {
-                var identity = NewIdentity(options, ReadReplicas.ChooseId(cluster, options), cluster);
+                var identity = NewIdentity(options, ReadReplicas.ChooseId(found, options), cluster);
                 await options.Directory.Create(identity, options.Journal, bootstrap: null);
                 return;
             }

@@ -1,6 +1,7 @@
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Cluster;
@@ -35,8 +36,10 @@ internal sealed class ClusterStateClient(
     /// Modifies a copy of the current state. It is called again after a conflict or an unknown outcome, so it may find that its change has been made.
     /// </param>
     /// <param name="timeout">How long to try.</param>
+    /// <param name="observed">What <see cref="CatalogGuard"/> should know beyond the members that respond to the leader.</param>
     /// <inheritdoc cref="Read(TimeSpan?)" path="/exception"/>
-    public async Task<ClusterState> Change(Action<ClusterState, StateResult> edit, TimeSpan? timeout = null)
+    public async Task<ClusterState> Change(
+        Action<ClusterState, StateResult> edit, TimeSpan? timeout = null, MemberObservations? observed = null)
     {
         var start = options.Clock.GetTimestamp();
         while (true)
@@ -49,6 +52,7 @@ internal sealed class ClusterStateClient(
                 return next;
             }
 
+            CatalogGuard.Check(current.Cluster, next, observed ?? MemberObservations.OfLeader(current));
             next.Sequence++;
             if (await Invoke(leader, new PeerRequest { SwapState = next }) is { IsConfirmed: true })
             {

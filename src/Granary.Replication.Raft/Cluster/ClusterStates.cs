@@ -20,6 +20,14 @@ internal static class ClusterStates
         return null;
     }
 
+    /// <summary>The name of a member, or its ID if it has none or was removed; empty for 0.</summary>
+    public static string NameOf(this ClusterState state, ulong id) =>
+        state.Find(id) is { Name.Length: > 0 } member ? member.Name : id == 0 ? "" : $"{id:x}";
+
+    /// <summary>The zone that counts for placement; empty for none.</summary>
+    public static string ZoneOf(this ClusterState state, ulong id) =>
+        state.Version >= ClusterVersion.StoreRepair ? state.Find(id)?.Hosting?.Zone ?? "" : "";
+
     public static bool HasStarted(this MemberRow member) => member.DirectoryId != 0;
 
     /// <summary>Removes a member for good, with its silos and its replicas of named stores.</summary>

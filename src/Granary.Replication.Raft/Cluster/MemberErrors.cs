@@ -1,3 +1,6 @@
+using Granary.Mvcc.Errors;
+using Granary.Replication.Raft.Stores;
+
 namespace Granary.Replication.Raft.Cluster;
 
 /// <summary>The messages for a process that the cluster does not accept. Each names the way back.</summary>
@@ -6,7 +9,12 @@ internal static class MemberErrors
     public static string Removed(RaftEngineOptions options, ulong id) => options.Host is not null
         ? $"the replica {id:x} has been removed from its store"
         : $"the member {id:x} has been permanently removed from the cluster. To rejoin, " +
-            (options.IsReadReplica ? "start with an empty data directory" : $"run {Rejoin(options)}");
+            (options.IsReadReplica ? "start with an empty data directory" : $"run {Rejoin(options)}") +
+            (options.HasNamedStores ? ". Keep this directory until `granary store list` shows that all stores serve" : "");
+
+    public static string CannotReplace(RaftEngineOptions options, EtcdException refusal) =>
+        $"the data directory is new, but the read replica {options.Name} has run with another: mount its volume, or correct --data-dir. " +
+        $"If that directory is lost, note that {refusal.Error.Text[CatalogErrors.Prefix.Length..]}";
 
     public static string DataLost(RaftEngineOptions options, ulong id) =>
         $"member {id:x} has already been bootstrapped with another data directory, and cannot return without the votes and the log in it. " +

@@ -1,3 +1,4 @@
+using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;
@@ -18,6 +19,10 @@ internal sealed class MemberRegistration(RaftEngineOptions options, Identity ide
             {
                 await state.Change((next, _) => Register(next));
                 return;
+            }
+            catch (EtcdException refusal)
+            {
+                throw new EngineFailedException(MemberErrors.CannotReplace(options, refusal));
             }
             catch (EngineUnavailableException exception) when (!stopping.IsCancellationRequested)
             {

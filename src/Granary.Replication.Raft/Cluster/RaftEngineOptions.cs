@@ -69,6 +69,9 @@ public sealed record RaftEngineOptions
     /// <summary>Set for a replica of a named store, whose directory must exist, and which shares the default store's port.</summary>
     public IReplicaHost? Host { get; init; }
 
+    /// <summary>Whether the data directory had files of named stores at the start.</summary>
+    public bool HasNamedStores { get; init; }
+
     /// <summary>What a member of the default store publishes for the placement of named stores.</summary>
     internal HostSettings? Hosting { get; init; }
 }

@@ -39,6 +39,9 @@ internal sealed class RaftLeader(
     /// <summary>When another voter last reached this one. A follower does so several times per election timeout.</summary>
     public LastSeen LastReached { get; } = new();
 
+    /// <summary>When this member was last the leader.</summary>
+    public LastSeen LastLed { get; } = new();
+
     public bool IsReady => !_hasStopped && LastReady.IsWithin(options.Times.ElectionTimeout);
 
     /// <summary>Records that the role loop will claim no further term.</summary>
@@ -100,6 +103,7 @@ internal sealed class RaftLeader(
         while (!termEnded.IsCancellationRequested)
         {
             var changed = states.NextChange;
+            LastLed.Mark();
             feeds.Update();
             try
             {

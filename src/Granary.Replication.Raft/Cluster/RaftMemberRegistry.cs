@@ -114,7 +114,6 @@ internal sealed class RaftMemberRegistry(
                 if (next.Find(id) is { IsLeaving: false } row)
                 {
                     EtcdException.ThrowIf(ReconfigurationChecks.OfRemoving(current, row, options.ChecksReconfiguration));
-                    EtcdException.ThrowIf(ReconfigurationChecks.OfRemovingHost(next, row));
                     row.IsLeaving = true;
                 }
             });

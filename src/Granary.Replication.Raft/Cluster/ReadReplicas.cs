@@ -1,5 +1,7 @@
 using Granary.Mvcc;
+using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
+using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Cluster;
@@ -12,11 +14,20 @@ internal static class ReadReplicas
 
     /// <summary>Returns the ID of a replica at its first start: that of a learner that was added for it, or a new one.</summary>
     /// <exception cref="EngineFailedException">The cluster would not accept the replica.</exception>
-    public static ulong ChooseId(ClusterState state, RaftEngineOptions options)
+    public static ulong ChooseId(StateResult current, RaftEngineOptions options)
     {
+        var state = current.Cluster.Clone();
         var id = WithSameUrl(state, options) is { IsLearner: true } added && !added.HasStarted() ? added.Id : RandomId.New();
-        Admit(state.Clone(), id, options);
-        return id;
+        Admit(state, id, options);
+        try
+        {
+            CatalogGuard.Check(current.Cluster, state, MemberObservations.OfLeader(current));
+            return id;
+        }
+        catch (EtcdException refusal)
+        {
+            throw new EngineFailedException(MemberErrors.CannotReplace(options, refusal));
+        }
     }
 
     /// <summary>Adds a replica unless it is or was a member. It replaces an earlier replica with its name and peer URL.</summary>

@@ -1,6 +1,5 @@
 using Granary.Mvcc.Errors;
 using Granary.Replication.Raft.Wire;
-using Grpc.Core;
 
 namespace Granary.Replication.Raft.Cluster;
 
@@ -31,24 +30,6 @@ internal static class ReconfigurationChecks
             : remaining.Count(ClusterStates.HasStarted) < Quorum(remaining.Count) ? EtcdError.NotEnoughStartedMembers
             : current.Active.Contains(leaving.Id) && remaining.Count(row => current.Active.Contains(row.Id)) < Quorum(remaining.Count) ? EtcdError.Unhealthy
             : null;
-    }
-
-    /// <summary>A member's replicas of named stores must move first, whatever the flag says.</summary>
-    public static EtcdError? OfRemovingHost(ClusterState state, MemberRow leaving)
-    {
-        var count = state.LiveStores().Count(store => store.ReplicaOn(leaving.Id) is not null);
-        if (count > 0)
-        {
-            return Refusal($"has replicas of named stores ({count}): run `granary store drain {leaving.Name}` first");
-        }
-
-        // A drain does not move deleted stores.
-        var kept = state.Stores.FirstOrDefault(store => store.ReplicaOn(leaving.Id) is not null && !store.Replicas.Any(Remains));
-        return kept is null ? null : Refusal($"has the last replica of the deleted store {kept.Name}: undelete or purge that first");
-
-        bool Remains(ReplicaRow replica) => replica.ServesClients() && replica.Host != leaving.Id && state.Find(replica.Host) is not null;
-
-        EtcdError Refusal(string reason) => new(StatusCode.FailedPrecondition, $"granary: member {leaving.Name} {reason}");
     }
 
     private static int Quorum(int voters) => (voters / 2) + 1;

@@ -29,6 +29,9 @@ internal static class StoreRows
 
     public static bool ServesClients(this ReplicaRow replica) => replica.Phase is ReplicaPhase.Serving or ReplicaPhase.Replaced;
 
+    /// <summary>The replicas that have all data and certainly vote. One that is joining or leaving may vote too.</summary>
+    public static IEnumerable<ReplicaRow> Voters(this StoreRow store) => store.Replicas.Where(ServesClients);
+
     public static bool IsMoving(this StoreRow store) => store.Replicas.Any(static replica => replica.Phase != ReplicaPhase.Serving);
 
     /// <summary>Makes a host's replica the only one. Returns false, and changes nothing, if the host has none that has joined.</summary>

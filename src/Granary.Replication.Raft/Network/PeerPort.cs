@@ -148,7 +148,7 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
         }
 
         await connection.Send(gate.NewHello(), handshake);
-        await hosting.ServeRelayed(client, connection, _stopping.Token);
+        await hosting.ServeRelayed(connection.Remote.MemberId, client, connection, _stopping.Token);
     }
 
     private async Task<bool> IsRaft(Socket socket)

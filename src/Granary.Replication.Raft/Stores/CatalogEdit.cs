@@ -1,20 +1,23 @@
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
+using Granary.Storage.Replicas.Records;
+using Reason = Granary.Protos.Admin.StoreCondition.Types.Reason;
 
 namespace Granary.Replication.Raft.Stores;
 
 /// <summary>One change of the catalog: the life cycle of its stores. A method that throws discards the whole change.</summary>
 /// <param name="state">A copy of the default store's state.</param>
-/// <param name="active">The members that respond to its leader.</param>
-internal sealed class CatalogEdit(ClusterState state, IReadOnlyCollection<ulong> active)
+internal sealed class CatalogEdit(ClusterState state, MemberObservations observed)
 {
     /// <summary>The limit on stores, including deleted ones. Each change replicates the whole catalog.</summary>
     public const int MaxStores = 1024;
 
+    private readonly List<RetiredPort> _portsBefore = PortHistory.InUse(state);
+
     public ClusterState State => state;
 
-    public StorePlacement Placement { get; } = new(state, active);
+    public StorePlacement Placement { get; } = new(state, observed);
 
     public StoreRow Store(string name) => state.FindStore(name) ?? throw CatalogErrors.NoStore(name);
 
@@ -34,18 +37,7 @@ internal sealed class CatalogEdit(ClusterState state, IReadOnlyCollection<ulong>
     /// <param name="isCountExact">Whether it is an error if there are fewer members than wanted replicas.</param>
     public void Create(StoreRow store, bool isCountExact)
     {
-        if (state.Stores.Any(other => other.Id == store.Id))
-        {
-            return;
-        }
-
-        if (state.Version < ClusterVersion.NamedStores)
-        {
-            throw CatalogErrors.Refused(
-                $"named stores need cluster version {ClusterVersion.NamedStores}, but it is {state.Version}: " +
-                "upgrade and start every member, without --hold-upgrade");
-        }
-
+        RequireVersion(ClusterVersion.NamedStores, "named stores need");
         if (state.Stores.Count >= MaxStores)
         {
             throw CatalogErrors.Refused($"the cluster has {MaxStores} stores, including deleted ones, which is the limit: purge one");
@@ -54,6 +46,63 @@ internal sealed class CatalogEdit(ClusterState state, IReadOnlyCollection<ulong>
         RequireUnique(store);
         Placement.Place(store, isCountExact);
         state.Stores.Add(store);
+    }
+
+    /// <summary>Sets the number of replicas, and plans them.</summary>
+    public void Resize(StoreRow store, int replicas)
+    {
+        // A caller may repeat the number with another setting, which must not fail because the store lacks members.
+        var isPossible = Placement.CanChange(store) && store.Planned().Count() + Placement.TargetsFor(store).Count >= replicas;
+        if (replicas == store.WantedReplicas && !isPossible)
+        {
+            return;
+        }
+
+        store.WantedReplicas = replicas;
+        if (!Placement.Resize(store))
+        {
+            throw CatalogErrors.Refused($"too few members can take {replicas} replicas{Placement.Obstacles(store)}");
+        }
+    }
+
+    /// <summary>Starts the moves that repair has decided on, and returns the stores' health before them.</summary>
+    public ICollection<StoreHealth> Repair()
+    {
+        var stores = StoreHealth.Assess(state, observed).Values;
+        foreach (var move in stores.SelectMany(static health => health.Repair?.Moves ?? []))
+        {
+            Placement.Plan(Store(move.Store), move.From, move.To);
+        }
+
+        return stores;
+    }
+
+    /// <summary>Continues a store that has no quorum from one member's replica.</summary>
+    /// <param name="bump">Added to that replica's revision.</param>
+    public void Recover(StoreRow store, MemberRow member, ulong bump)
+    {
+        var reason = StoreHealth.Assess(state, observed)[store.Id].Condition.Reason;
+        if (reason is not (Reason.NoQuorum or Reason.NoReplica or Reason.Recovering))
+        {
+            throw CatalogErrors.Refused($"the store {store.Name} has a quorum: replace its lost replicas with `granary store move`");
+        }
+
+        if (store.ReplicaOn(member.Id) is not { } survivor || !StoreDiagnosis.CanRecoverFrom(survivor, observed))
+        {
+            var remedy = StoreDiagnosis.RemedyForQuorum(state, store, observed);
+            throw CatalogErrors.Refused($"member {member.Name} runs no complete replica of {store.Name}: {remedy}");
+        }
+
+        if (bump > 0)
+        {
+            RequireVersion(ClusterVersion.StoreRepair, "--bump-revision needs");
+            var revision = observed.ReportOf(survivor)!.Revision;
+            store.RecoveryRevision = bump <= (ulong)Math.Max(0, RevisionBumpRecord.MaxRevision - revision)
+                ? revision + (long)bump
+                : throw CatalogErrors.Invalid($"the revision {revision} cannot be increased by {bump}");
+        }
+
+        store.TryForce(member.Id);
     }
 
     public void RequireUnique(StoreRow store)
@@ -89,12 +138,13 @@ internal sealed class CatalogEdit(ClusterState state, IReadOnlyCollection<ulong>
     /// <summary>Takes the steps that follow from the replicas' phases. It ends every change.</summary>
     public void Advance()
     {
+        PortHistory.Retire(state, _portsBefore);
         foreach (var store in state.LiveStores())
         {
             var joining = store.Replicas.Where(static replica => replica.Phase == ReplicaPhase.Joining).ToList();
             var serving = store.Replicas.Count(static replica => replica.Phase == ReplicaPhase.Serving);
-            store.IsReady |= serving > joining.Count && !joining.Exists(replica => active.Contains(replica.Host));
-            if (joining.Count > 0)
+            store.IsReady |= serving > joining.Count && !joining.Exists(replica => observed.IsUp(replica.Host));
+            if (joining.Count > 0 || (serving > 0 && !observed.Suffice(store.Planned())))
             {
                 continue;
             }
@@ -104,6 +154,15 @@ internal sealed class CatalogEdit(ClusterState state, IReadOnlyCollection<ulong>
                 // Its successor's host may have been removed.
                 replaced.Phase = serving > 0 ? ReplicaPhase.Leaving : ReplicaPhase.Serving;
             }
+        }
+    }
+
+    private void RequireVersion(int version, string subject)
+    {
+        if (state.Version < version)
+        {
+            throw CatalogErrors.Refused(
+                $"{subject} cluster version {version}, but it is {state.Version}: upgrade and start every member, without --hold-upgrade");
         }
     }
 }

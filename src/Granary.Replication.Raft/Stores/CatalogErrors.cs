@@ -8,6 +8,8 @@ namespace Granary.Replication.Raft.Stores;
 /// <summary>The errors of requests that change the catalog.</summary>
 internal static class CatalogErrors
 {
+    public const string Prefix = "granary: ";
+
     public static EtcdException Invalid(string text) => Of(StatusCode.InvalidArgument, text);
 
     public static EtcdException NotFound(string text) => Of(StatusCode.NotFound, text);
@@ -21,5 +23,5 @@ internal static class CatalogErrors
     /// <summary>Quotes a client's text, which may be long or contain control characters.</summary>
     public static string Quoted(string text) => KeyText.Quoted(ByteString.CopyFromUtf8(text.Length > 80 ? text[..80] + "..." : text));
 
-    private static EtcdException Of(StatusCode code, string text) => new(new EtcdError(code, $"granary: {text}"));
+    private static EtcdException Of(StatusCode code, string text) => new(new EtcdError(code, Prefix + text));
 }

@@ -28,9 +28,15 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
         var leaving = store.Replicas.Where(static replica => replica.Phase == ReplicaPhase.Leaving).ToList();
         var isLeader = _member.RaftLeader.Won is not null;
         var isFounding = !store.IsReady && isLeader;
-        if (store.Find(_member.Id) is { Phase: ReplicaPhase.Joining } || (store.IsForced && _member.Options.ForcesNewCluster) || isFounding)
+        var isJoining = store.Find(_member.Id) is { Phase: ReplicaPhase.Joining };
+
+        // A replaced replica stays while the others have no quorum. Any change of the catalog checks that again.
+        var isRetiring = store.Replicas.Any(static replica => replica.Phase == ReplicaPhase.Replaced)
+            && store.Replicas.All(static replica => replica.Phase != ReplicaPhase.Joining);
+        if (isJoining || (store.IsForced && _member.Options.ForcesNewCluster) || isFounding || isRetiring)
         {
-            await catalog.Change(MarkServing, cancellationToken);
+            var observed = isRetiring ? await catalog.Survey(port: 0, cancellationToken) : null;
+            await catalog.Change(observed, MarkServing, cancellationToken);
         }
 
         foreach (var replica in isLeader ? leaving : [])
@@ -41,7 +47,7 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
             }
         }
 
-        return await _leader.Step(store, cancellationToken) && leaving.Count == 0 && store.IsReady;
+        return await _leader.Step(store, cancellationToken) && leaving.Count == 0 && store.IsReady && !isRetiring;
     }
 
     private void MarkServing(CatalogEdit edit)

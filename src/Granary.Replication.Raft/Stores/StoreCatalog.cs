@@ -13,6 +13,7 @@ internal sealed class StoreCatalog(RaftEngine engine)
     private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
 
     private readonly RaftMember _member = engine.Member;
+    private readonly MemberDowntimes _downtimes = new(engine.Member.Options.Clock);
 
     // Concurrent changes would conflict, and each conflict costs two transfers of the whole state.
     private readonly SemaphoreSlim _changing = new(1);
@@ -36,12 +37,28 @@ internal sealed class StoreCatalog(RaftEngine engine)
     /// <summary>Edits the catalog. The edit is repeated after a conflict or an unknown outcome, so it may find its own change.</summary>
     /// <inheritdoc cref="ClusterStateClient.Read(TimeSpan?)" path="/exception"/>
     public Task<ClusterState> Change(Action<CatalogEdit> edit, CancellationToken cancellationToken) =>
-        ChangeInTurn(edit, cancellationToken).WaitAsync(cancellationToken);
+        Change(observed: null, edit, cancellationToken);
 
-    /// <summary>Returns null if the member does not respond, or is still starting.</summary>
-    public async Task<HostReport?> ReportOf(ulong host, HostRequest request, CancellationToken cancellationToken) => host == Host
-        ? _member.Port.Hosting?.Report(request)
-        : (await _member.Client.TryCall(host, new PeerRequest { Host = request }, ReportTimeout, cancellationToken))?.Host;
+    /// <summary>Edits the catalog with the result of a survey, which every edit that plans replicas needs.</summary>
+    /// <inheritdoc cref="ClusterStateClient.Read(TimeSpan?)" path="/exception"/>
+    public Task<ClusterState> Change(MemberObservations? observed, Action<CatalogEdit> edit, CancellationToken cancellationToken) =>
+        ChangeInTurn(observed, edit, cancellationToken).WaitAsync(cancellationToken);
+
+    /// <summary>Asks all members for their reports.</summary>
+    /// <param name="port">A port that the members should try to bind; 0 for none.</param>
+    public async Task<MemberObservations> Survey(int port, CancellationToken cancellationToken)
+    {
+        var request = new HostRequest { Port = port };
+        var hosts = State.Members.Where(static row => row.Hosting is not null).Select(static row => row.Id).ToList();
+        var responses = await Task.WhenAll(hosts.Select(host => ReportOf(host, request, cancellationToken)));
+        var reports = hosts.Zip(responses).Where(static one => one.Second is not null)
+            .ToDictionary(static one => one.First, static one => one.Second!);
+        return new MemberObservations(reports) { Downtimes = _downtimes.Record(hosts.Except(reports.Keys), engine.HasLeader) };
+    }
+
+    /// <summary>Returns null unless the member responds within the election timeout. An earlier release responds without a body.</summary>
+    public Task<PeerResponse?> Probe(ulong host, RelayProbe probe) =>
+        _member.Client.TryCall(host, new PeerRequest { Relay = probe }, _member.Options.Times.ElectionTimeout, CancellationToken.None);
 
     /// <summary>Opens a connection on which a member serves a client. Returns null if it does not.</summary>
     public async Task<PeerConnection?> Relay(ulong host, RelayedClient client, CancellationToken cancellationToken)
@@ -71,7 +88,13 @@ internal sealed class StoreCatalog(RaftEngine engine)
         return null;
     }
 
-    private async Task<ClusterState> ChangeInTurn(Action<CatalogEdit> edit, CancellationToken cancellationToken)
+    // Null if the member does not respond, or is still starting.
+    private async Task<HostReport?> ReportOf(ulong host, HostRequest request, CancellationToken cancellationToken) => host == Host
+        ? _member.Port.Hosting?.Report(request)
+        : (await _member.Client.TryCall(host, new PeerRequest { Host = request }, ReportTimeout, cancellationToken))?.Host;
+
+    private async Task<ClusterState> ChangeInTurn(
+        MemberObservations? observed, Action<CatalogEdit> edit, CancellationToken cancellationToken)
     {
         if (!await _changing.WaitAsync(_member.Options.Times.RequestTimeout, cancellationToken))
         {
@@ -80,16 +103,18 @@ internal sealed class StoreCatalog(RaftEngine engine)
 
         try
         {
-            return await _member.State.Change((next, current) =>
-            {
-                var editing = new CatalogEdit(next, current.Active);
-                edit(editing);
-                editing.Advance();
-            });
+            return await _member.State.Change(Edit, observed: observed);
         }
         finally
         {
             _changing.Release();
+        }
+
+        void Edit(ClusterState next, StateResult current)
+        {
+            var editing = new CatalogEdit(next, observed ?? MemberObservations.OfLeader(current));
+            edit(editing);
+            editing.Advance();
         }
     }
 }

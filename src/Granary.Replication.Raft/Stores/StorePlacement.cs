@@ -4,38 +4,55 @@ using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Stores;
 
-/// <summary>Plans which members have each store's replicas and its leader. It counts replicas, and ignores their sizes and loads.</summary>
+/// <summary>Plans which members have each store's replicas and its leader.</summary>
+/// <remarks>It spreads a store over the zones first, and then evens out the members' counts. It ignores sizes and loads.</remarks>
 /// <param name="state">The state to edit.</param>
-/// <param name="active">The members that respond to the default store's leader.</param>
-internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulong> active)
+internal sealed class StorePlacement(ClusterState state, MemberObservations observed)
 {
     // With fewer other replicas, removing one before its successor has joined would leave no copy to spare, or no quorum.
     private const int MinOthersForRebuild = 2;
 
-    private readonly List<(string Store, ulong From, ulong To)> _moves = [];
+    private readonly List<ReplicaMove> _moves = [];
 
-    /// <summary>The planned moves. An added replica has no source, and a removed one no target.</summary>
-    public IReadOnlyList<(string Store, ulong From, ulong To)> Moves => _moves;
+    // The planned replicas by member; null after a change.
+    private Dictionary<ulong, int>? _counts;
 
-    /// <summary>Why members cannot open another replica, as they have reported it.</summary>
-    public IReadOnlyDictionary<ulong, string> Shortages { get; set; } = new Dictionary<ulong, string>();
-
-    /// <summary>Whether a replica's host has reported it as open.</summary>
-    public Func<ReplicaRow, bool> IsOpen { get; set; } = static _ => true;
+    public IReadOnlyList<ReplicaMove> Moves => _moves;
 
     private IEnumerable<MemberRow> Hosts => state.Members.Where(static row => WhyNoHost(row) is null);
 
-    public static int ReplicasOn(ClusterState state, ulong host) => state.LiveStores().Count(store => store.PlannedOn(host) is not null);
+    public int ReplicasOn(ulong host)
+    {
+        _counts ??= state.LiveStores().SelectMany(StoreRows.Planned).CountBy(static replica => replica.Host).ToDictionary();
+        return _counts.GetValueOrDefault(host);
+    }
+
+    /// <summary>Whether a move of a store's replicas could complete.</summary>
+    public bool CanChange(StoreRow store) => !store.IsForced && observed.HasQuorum(store);
+
+    /// <summary>The members that can take a replica, best first.</summary>
+    /// <param name="from">The member whose replica it replaces; 0 for none.</param>
+    public List<MemberRow> TargetsFor(StoreRow store, ulong from = 0) =>
+    [
+        .. state.Members.Where(row => (WhyNotFor(store, row) ?? WhyNoTarget(row)) is null)
+            .Where(row => store.ReplicaOn(row.Id) is not { } replaced || observed.IsReliable(replaced))
+            .OrderBy(row => (InZoneOf(row.Id, store, except: from), ReplicasOn(row.Id))),
+    ];
 
     /// <summary>Plans the replicas of a new store. Its founder leaves again unless its host is among the least used.</summary>
     public void Place(StoreRow store, bool isCountExact)
     {
         var founder = store.Replicas.Single();
         var count = isCountExact ? store.WantedReplicas : Math.Clamp(Hosts.Count(), 1, store.WantedReplicas);
-        var chosen = Hosts.Where(row => WhyFull(row) is null)
-            .OrderBy(row => (!active.Contains(row.Id), ReplicasOn(state, row.Id), row.Id != founder.Host))
-            .Select(static row => row.Id).Take(count).ToList();
-        if (chosen.Count < count || chosen.Count(active.Contains) <= count / 2)
+        var candidates = Hosts.Where(row => WhyFull(row) is null).Select(static row => row.Id).ToList();
+        List<ulong> chosen = [];
+        while (chosen.Count < Math.Min(count, candidates.Count))
+        {
+            chosen.Add(candidates.Except(chosen)
+                .MinBy(host => (!observed.IsUp(host), InZoneOf(host, chosen), ReplicasOn(host), host != founder.Host)));
+        }
+
+        if (chosen.Count < count || chosen.Count(observed.IsUp) <= count / 2)
         {
             var available = state.Members.Count(row => WhyNoTarget(row) is null);
             throw CatalogErrors.Refused($"the store needs {count} members, and {available} can take a replica{Obstacles(store: null)}");
@@ -44,6 +61,7 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
         founder.Phase = chosen.Contains(founder.Host) ? ReplicaPhase.Serving : ReplicaPhase.Replaced;
         store.Replicas.Add(chosen.Where(host => host != founder.Host).Select(NewReplica));
         store.LeaderHost = chosen.MinBy(LeadersOn);
+        _counts = null;
     }
 
     /// <summary>Moves a replica. A move to the same member rebuilds it, and one back to its source cancels an unfinished move.</summary>
@@ -79,8 +97,8 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
     /// <summary>Replaces a lost or damaged replica with a new one on its host. Returns false if the store cannot spare it.</summary>
     public bool TryRebuild(StoreRow store, ReplicaRow replica)
     {
-        var others = store.Replicas.Where(other => other.Id != replica.Id && other.ServesClients()).ToList();
-        var canBeSpared = replica.Phase == ReplicaPhase.Serving && others.Count >= MinOthersForRebuild && HaveQuorum(others);
+        var others = store.Voters().Count(other => other.Id != replica.Id && observed.IsServing(other));
+        var canBeSpared = replica.Phase == ReplicaPhase.Serving && others >= MinOthersForRebuild;
         if (replica.Phase != ReplicaPhase.Joining && !canBeSpared)
         {
             return false;
@@ -88,7 +106,7 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
 
         replica.Phase = ReplicaPhase.Leaving;
         store.Replicas.Add(NewReplica(replica.Host));
-        _moves.Add((store.Name, replica.Host, replica.Host));
+        _moves.Add(new(store.Name, replica.Host, replica.Host));
         return true;
     }
 
@@ -97,9 +115,16 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
     public void Drain(MemberRow member, bool mayReduce)
     {
         member.IsDrained = true;
-        foreach (var store in state.LiveStores().Where(store => store.PlannedOn(member.Id) is not null))
+        var hosted = state.LiveStores().Where(store => store.PlannedOn(member.Id) is not null).ToList();
+        if (hosted is [var first, ..] && !hosted.Exists(observed.HasQuorum))
         {
-            var target = TargetFor(store);
+            throw CatalogErrors.Refused($"the store {first.Name} has no quorum: {StoreDiagnosis.RemedyForQuorum(state, first, observed)}");
+        }
+
+        // A store without a quorum keeps its replica, and must not hold up the others.
+        foreach (var store in hosted.Where(observed.HasQuorum))
+        {
+            var target = TargetsFor(store, member.Id).FirstOrDefault();
             var hasOther = store.Replicas.Any(other => other.Host != member.Id && other.Phase == ReplicaPhase.Serving);
             if (target is null && !(mayReduce && hasOther))
             {
@@ -108,10 +133,6 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
             }
 
             Plan(store, member.Id, target?.Id ?? 0);
-            if (target is null)
-            {
-                RequireQuorum(store);
-            }
         }
     }
 
@@ -120,13 +141,15 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
     {
         while (store.Planned().Count() > store.WantedReplicas)
         {
-            var surplus = store.Planned()
-                .MaxBy(replica => (replica.Phase == ReplicaPhase.Joining, !IsHealthy(replica), ReplicasOn(state, replica.Host)));
+            var surplus = store.Planned().MaxBy(replica => (
+                replica.Phase == ReplicaPhase.Joining,
+                !observed.IsServing(replica),
+                InZoneOf(replica.Host, store, except: replica.Host),
+                ReplicasOn(replica.Host)));
             Plan(store, surplus!.Host, to: 0);
-            RequireQuorum(store);
         }
 
-        while (store.Planned().Count() < store.WantedReplicas && TargetFor(store) is { } target)
+        while (store.Planned().Count() < store.WantedReplicas && TargetsFor(store) is [var target, ..])
         {
             Plan(store, from: 0, target.Id);
         }
@@ -134,11 +157,12 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
         return store.Planned().Count() == store.WantedReplicas;
     }
 
-    /// <summary>Adds missing replicas, and evens out replicas and leaders among the members that are up.</summary>
+    /// <summary>Adds missing replicas, spreads them over the zones, and evens out replicas and leaders among running members.</summary>
     public void Rebalance()
     {
-        var stores = state.LiveStores().Where(static store => !store.IsForced && store.Replicas.Any(StoreRows.ServesClients)).ToList();
+        var stores = state.LiveStores().Where(CanChange).ToList();
         stores.ForEach(store => Resize(store));
+        stores.ForEach(SpreadOverZones);
         while (TryEvenReplicas(stores))
         {
             // Each step lowers the sum of the squared counts, so the loop ends.
@@ -157,6 +181,38 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
         {
             // The same holds here.
         }
+    }
+
+    /// <summary>Records a move, without checking its target. Either member may be 0.</summary>
+    public void Plan(StoreRow store, ulong from, ulong to)
+    {
+        // The recovery would remove a replica that joined before it was complete.
+        if (store.IsForced)
+        {
+            throw CatalogErrors.Refused($"the store {store.Name} is being recovered: try again when it serves");
+        }
+
+        if (store.PlannedOn(from) is { } source)
+        {
+            source.Phase = source.Phase == ReplicaPhase.Joining ? ReplicaPhase.Leaving : ReplicaPhase.Replaced;
+        }
+
+        if (store.ReplicaOn(to) is { } returning)
+        {
+            returning.Phase = ReplicaPhase.Serving;
+        }
+        else if (to != 0)
+        {
+            store.Replicas.Add(NewReplica(to));
+        }
+
+        if (store.LeaderHost == from)
+        {
+            ChooseLeader(store);
+        }
+
+        _moves.Add(new(store.Name, from, to));
+        _counts = null;
     }
 
     /// <summary>Lists why members cannot take a replica, in parentheses; empty if nothing prevents any.</summary>
@@ -189,72 +245,44 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
         _ => "has one already",
     };
 
-    private string? WhyFull(MemberRow row) => ReplicasOn(state, row.Id) >= row.Hosting.MaxStores
+    private string? WhyFull(MemberRow row) => ReplicasOn(row.Id) >= row.Hosting.MaxStores
         ? $"has reached --max-stores={row.Hosting.MaxStores}"
-        : Shortages.GetValueOrDefault(row.Id);
+        : observed.ReportOf(row.Id) is { Shortage.Length: > 0 } report ? report.Shortage : null;
 
-    private string? WhyNoTarget(MemberRow row) => WhyNoHost(row) ?? WhyFull(row) ?? (active.Contains(row.Id) ? null : "is down");
+    private string? WhyNoTarget(MemberRow row) => WhyNoHost(row) ?? WhyFull(row) ?? (observed.IsUp(row.Id) ? null : "is down");
 
-    // A joining replica counts, because no other leaves before it serves.
-    private bool IsHealthy(ReplicaRow replica) =>
-        active.Contains(replica.Host) && (replica.Phase == ReplicaPhase.Joining || IsOpen(replica));
+    // Members without a zone are assumed to fail independently.
+    private int InZoneOf(ulong member, IEnumerable<ulong> hosts) =>
+        state.ZoneOf(member) is { Length: > 0 } zone ? hosts.Count(host => state.ZoneOf(host) == zone) : 0;
 
-    private bool HaveQuorum(List<ReplicaRow> replicas) => replicas.Count(IsHealthy) > replicas.Count / 2;
+    private int InZoneOf(ulong member, StoreRow store, ulong except) =>
+        InZoneOf(member, store.Planned().Select(static replica => replica.Host).Where(host => host != except));
 
-    // A leaving replica closes its connections immediately, but the leader would never remove it.
-    private void RequireQuorum(StoreRow store)
-    {
-        if (!HaveQuorum([.. store.Planned()]))
-        {
-            throw CatalogErrors.Refused(
-                $"the remaining replicas of {store.Name} would have no quorum: `granary store list {store.Name}` shows which have failed");
-        }
-    }
+    // Positive if a move spreads the store over the zones better, and negative if worse.
+    private int ZoneGain(StoreRow store, ulong from, ulong to) => InZoneOf(from, store, except: from) - InZoneOf(to, store, except: from);
 
     private int LeadersOn(ulong host) => state.LiveStores().Count(store => store.LeaderHost == host);
 
-    private MemberRow? TargetFor(StoreRow store) =>
-        state.Members.Where(row => (WhyNotFor(store, row) ?? WhyNoTarget(row)) is null).MinBy(row => ReplicasOn(state, row.Id));
-
-    private void Plan(StoreRow store, ulong from, ulong to)
-    {
-        // The recovery would remove a replica that joined before it was complete.
-        if (store.IsForced)
-        {
-            throw CatalogErrors.Refused($"the store {store.Name} is being recovered: try again when it serves");
-        }
-
-        if (store.PlannedOn(from) is { } source)
-        {
-            source.Phase = source.Phase == ReplicaPhase.Joining ? ReplicaPhase.Leaving : ReplicaPhase.Replaced;
-        }
-
-        if (store.ReplicaOn(to) is { } returning)
-        {
-            returning.Phase = ReplicaPhase.Serving;
-        }
-        else if (to != 0)
-        {
-            store.Replicas.Add(NewReplica(to));
-        }
-
-        if (store.LeaderHost == from)
-        {
-            ChooseLeader(store);
-        }
-
-        _moves.Add((store.Name, from, to));
-    }
-
     private void ChooseLeader(StoreRow store)
     {
-        store.LeaderHost = store.Planned().MinBy(replica => (!active.Contains(replica.Host), LeadersOn(replica.Host)))!.Host;
+        store.LeaderHost = store.Planned().MinBy(replica => (!observed.IsUp(replica.Host), LeadersOn(replica.Host)))!.Host;
         store.LeaderEpoch++;
+    }
+
+    private void SpreadOverZones(StoreRow store)
+    {
+        foreach (var source in store.Planned().Select(static replica => replica.Host).OrderByDescending(ReplicasOn).ToList())
+        {
+            if (TargetsFor(store, source) is [var target, ..] && ZoneGain(store, source, target.Id) > 0)
+            {
+                Plan(store, source, target.Id);
+            }
+        }
     }
 
     private bool TryEvenReplicas(List<StoreRow> stores)
     {
-        var hosts = Hosts.Where(row => active.Contains(row.Id)).Select(row => (Row: row, Count: ReplicasOn(state, row.Id)))
+        var hosts = Hosts.Where(row => observed.IsUp(row.Id)).Select(row => (Row: row, Count: ReplicasOn(row.Id)))
             .OrderBy(static host => host.Count).ToList();
         foreach (var (target, targetCount) in hosts.Where(host => WhyFull(host.Row) is null))
         {
@@ -262,7 +290,8 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
             {
                 // Spreading the moves over the stores lets more of them run concurrently.
                 var movable = stores
-                    .Where(store => store.ReplicaOn(source.Id) is { Phase: ReplicaPhase.Serving } && store.ReplicaOn(target.Id) is null);
+                    .Where(store => store.ReplicaOn(source.Id) is { Phase: ReplicaPhase.Serving } && store.ReplicaOn(target.Id) is null)
+                    .Where(store => ZoneGain(store, source.Id, target.Id) >= 0);
                 if (movable.MinBy(static store => store.Replicas.Count - store.WantedReplicas) is { } chosen)
                 {
                     Plan(chosen, source.Id, target.Id);
@@ -279,7 +308,7 @@ internal sealed class StorePlacement(ClusterState state, IReadOnlyCollection<ulo
     {
         foreach (var store in state.LiveStores().Where(store => store.LeaderHost == from))
         {
-            foreach (var host in store.Planned().Select(static replica => replica.Host).Where(active.Contains))
+            foreach (var host in store.Planned().Select(static replica => replica.Host).Where(observed.IsUp))
             {
                 if (visited.Add(host) && (LeadersOn(host) <= maxLeaders || TryShedLeader(host, maxLeaders, visited)))
                 {

@@ -26,8 +26,11 @@ public static class ClusterVersion
     /// <summary>Adds the catalog of named stores, and their connections on the peer port.</summary>
     public const int NamedStores = 4;
 
+    /// <summary>Adds zones, repair and retired ports to the catalog, and the record that bumps a recovered store's revision.</summary>
+    public const int StoreRepair = 5;
+
     /// <summary>The highest version that this release supports. Only the tests of rolling upgrades set it, to emulate the next release.</summary>
-    public static int Supported { get; internal set; } = NamedStores;
+    public static int Supported { get; internal set; } = StoreRepair;
 
     /// <summary>Returns the cluster version for members that support the given ones. A member that has never started has 0, and is checked when it does.</summary>
     public static int Raised(int current, IEnumerable<int> maxVersions) => Math.Max(current, maxVersions.Where(static version => version > 0).DefaultIfEmpty().Min());

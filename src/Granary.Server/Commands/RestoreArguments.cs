@@ -31,10 +31,14 @@ internal sealed class RestoreArguments
     /// <summary>Adds only the options that change the restored data.</summary>
     public void AddDataOptionsTo(Command command)
     {
-        foreach (var option in (Option[])[_authDisabled, _bump, _mark])
-        {
-            command.Options.Add(option);
-        }
+        command.Options.Add(_authDisabled);
+        AddBumpTo(command);
+    }
+
+    public void AddBumpTo(Command command)
+    {
+        command.Options.Add(_bump);
+        command.Options.Add(_mark);
     }
 
     /// <summary>Returns the values, the arguments to add to the serve command, and the settings of a member of a new cluster.</summary>
@@ -47,13 +51,17 @@ internal sealed class RestoreArguments
     }
 
     /// <exception cref="SettingsException">The flags contradict each other.</exception>
-    public (bool AuthDisabled, ulong BumpRevision) ReadDataOptions(ParseResult parsed)
+    public (bool AuthDisabled, ulong BumpRevision) ReadDataOptions(ParseResult parsed) =>
+        (parsed.GetValue(_authDisabled), ReadBump(parsed));
+
+    /// <exception cref="SettingsException">The flags contradict each other.</exception>
+    public ulong ReadBump(ParseResult parsed)
     {
         if (parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
         {
             throw new SettingsException(parsed.GetValue(_mark) ? "--bump-revision is required with --mark-compacted" : "--mark-compacted is required with --bump-revision");
         }
 
-        return (parsed.GetValue(_authDisabled), (ulong)(parsed.GetValue(_bump) ?? 0));
+        return (ulong)(parsed.GetValue(_bump) ?? 0);
     }
 }

@@ -44,12 +44,13 @@ internal static class SavedSettings
         List<string> reasons = [];
         for (var i = 0; ; i++)
         {
-            var check = new StoreCreateRequest(request) { Settings = candidates[i], DryRun = true };
+            var completed = new StoreCreateRequest(request) { Settings = candidates[i], RefuseUsedPort = !request.Settings.HasPort };
+            var check = new StoreCreateRequest(completed) { DryRun = true };
             try
             {
                 await session.Call(admin => admin.CreateFromSnapshotAsync(check, Stream.Null, progress: null, cancellationToken));
                 Reports.Warn(reasons.Distinct().Select(static reason => $"a default replaces a setting of the backup ({reason})"));
-                return new StoreCreateRequest(request) { Settings = candidates[i] };
+                return completed;
             }
             catch (GranaryException exception) when (
                 i + 1 < candidates.Count && exception.StatusCode is StatusCode.FailedPrecondition or StatusCode.InvalidArgument)

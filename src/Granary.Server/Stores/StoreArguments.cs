@@ -8,12 +8,14 @@ namespace Granary.Server.Stores;
 /// <summary>The options for a store's settings, and the arguments that several of its commands share.</summary>
 internal sealed class StoreArguments
 {
+    public const string NoWaitName = "--no-wait";
+
     private readonly Option<long?> _replicas =
         NumberOptions.Count("--replicas", "1, 3 or 5. A new store gets 3, or one on every member while there are fewer.", 1, int.MaxValue);
 
     private readonly Option<long?> _port = NumberOptions.Count(
         "--port",
-        "The store's port at every member; 0 for none. A new store gets a free one, or none with the server's --advertise-store-urls.",
+        "The store's port at every member; 0 for none. A new store gets an unused one, or none with --advertise-store-urls.",
         maximum: ushort.MaxValue);
 
     private readonly Option<string[]> _clients = new("--allow-client")
@@ -29,7 +31,7 @@ internal sealed class StoreArguments
 
     private readonly Option<string> _mode = new("--auto-compaction-mode")
     {
-        Description = "Whether --auto-compaction-retention is a time or a number of revisions. [default: periodic]",
+        Description = "Whether a retention without a unit is hours or revisions. The default is the store's mode, or else the server's.",
         HelpName = "periodic|revision",
     };
 
@@ -41,7 +43,7 @@ internal sealed class StoreArguments
 
     public static Argument<string> Name() => new("NAME") { Description = "The name of the store." };
 
-    public static Option<bool> NoWait() => new("--no-wait") { Description = "Return when the cluster has accepted the change." };
+    public static Option<bool> NoWait() => new(NoWaitName) { Description = "Return when the cluster has accepted the change." };
 
     public static Option<string> Member(string name, string description) =>
         new(name) { Description = $"{description}, by name or hexadecimal ID.", HelpName = "MEMBER", Required = true };
@@ -59,9 +61,16 @@ internal sealed class StoreArguments
     }
 
     /// <summary>Returns only the settings that were given.</summary>
-    public StoreSettings Read(ParseResult parsed)
+    public async Task<StoreSettings> Read(ParseResult parsed, string store, StoreSession session, CancellationToken cancellationToken)
     {
-        var settings = new StoreSettings { Retention = RetentionOf(parsed.GetValue(_mode), parsed.GetValue(_retention)) };
+        var mode = parsed.GetValue(_mode);
+        var amount = parsed.GetValue(_retention);
+        if (mode is null && amount is not null && FlagValues.Number(amount) > 0)
+        {
+            mode = ModeOf(await session.Call(admin => admin.ListAsync(store, includeDeleted: false, cancellationToken)));
+        }
+
+        var settings = new StoreSettings { Retention = RetentionOf(mode, amount) };
         if (parsed.GetValue(_replicas) is { } replicas)
         {
             settings.Replicas = (int)replicas;
@@ -84,6 +93,13 @@ internal sealed class StoreArguments
 
         return settings;
     }
+
+    private static string ModeOf(StoreListResponse listed) => listed.Stores.FirstOrDefault()?.Settings.Retention switch
+    {
+        { Revisions: > 0 } => "revision",
+        { Milliseconds: > 0 } => "periodic",
+        _ => listed.CompactsByRevision ? "revision" : "periodic",
+    };
 
     private StoreRetention? RetentionOf(string? mode, string? amount)
     {

@@ -53,7 +53,7 @@ internal static class StoreCommand
         arguments.AddTo(command);
         return StoreSession.WithAction(command, async (parsed, session, cancellationToken) =>
         {
-            var settings = arguments.Read(parsed);
+            var settings = await arguments.Read(parsed, parsed.GetValue(name)!, session, cancellationToken);
             if (settings.CalculateSize() == 0)
             {
                 throw UsageErrors.Exception("pass at least one setting, such as --quota-backend-bytes 4GiB");
@@ -109,19 +109,22 @@ internal static class StoreCommand
         {
             name, from, yes, noWait,
         };
+        var restore = new RestoreArguments();
+        restore.AddBumpTo(command);
         return StoreSession.WithAction(command, async (parsed, session, cancellationToken) =>
         {
             var member = parsed.GetValue(from)!;
+            var bump = restore.ReadBump(parsed);
             var store = await session.Find(parsed.GetValue(name)!, includeDeleted: false, cancellationToken);
             if (!parsed.GetValue(yes))
             {
-                var effect = $"recovering from {member} discards the other replicas, with the writes that only they have";
+                var effect = $"recovering from {member} discards the other replicas, with the writes that only they have"
+                    + (bump == 0 ? ", whose revisions are used again unless you pass --bump-revision" : "");
                 await Confirm(store, effect, cancellationToken);
             }
 
-            await session.Call(admin => admin.RecoverAsync(store.Name, member, cancellationToken), isRepeatable: false);
+            await session.Call(admin => admin.RecoverAndBumpAsync(store.Name, member, bump, cancellationToken), isRepeatable: false);
             StoreReport.PrintDetails(await session.StatusAfterChange(store.Name, waits: !parsed.GetValue(noWait), cancellationToken));
-            Console.WriteLine("`granary store rebalance` adds the missing replicas.");
         });
     }
 

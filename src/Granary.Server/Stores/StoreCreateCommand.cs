@@ -17,7 +17,8 @@ internal static class StoreCreateCommand
         var name = new Argument<string>("NAME") { Description = "Up to 63 lowercase letters, digits and inner hyphens." };
         var orSet = new Option<bool>("--or-set")
         {
-            Description = "If the store exists, apply the given settings instead. Its data and its root password stay as they are.",
+            Description = "If the store exists, apply the given settings instead. Its data and its root password stay as they are. "
+                + "If it exists only in the backup of another cluster, fail unless --from is given.",
         };
         var retryFor = NumberOptions.Duration("--retry-for", "Retry this long while the cluster is down or cannot take the store yet.");
         var noWait = StoreArguments.NoWait();
@@ -36,7 +37,8 @@ internal static class StoreCreateCommand
         {
             var request = origin.Read(parsed);
             request.Name = parsed.GetValue(name)!;
-            request.Settings = settings.Read(parsed);
+            request.RefuseIfBackedUp = parsed.GetValue(orSet);
+            session.ExtendBlockedTimeout(parsed.GetValue(retryFor));
             await Retry(Declare, parsed.GetValue(retryFor), session, cancellationToken);
             var store = await session.StatusAfterChange(request.Name, waits: !parsed.GetValue(noWait), cancellationToken);
             if (request.RootPassword.Length > 0 || store.Settings.Clients?.CommonNames is [not "*", ..])
@@ -56,6 +58,7 @@ internal static class StoreCreateCommand
 
             async Task Declare()
             {
+                request.Settings = await settings.Read(parsed, request.Name, session, cancellationToken);
                 try
                 {
                     await origin.Create(parsed, request, session, cancellationToken);

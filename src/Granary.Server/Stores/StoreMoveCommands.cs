@@ -77,7 +77,9 @@ internal static class StoreMoveCommands
                 name: null, store => HasReplicaOn(store, name) && StoreAdministration.IsMoving(store), cancellationToken);
             if (after.Members.Any(one => (one.Name == member || $"{one.Id:x}" == member) && one.Replicas > 0))
             {
-                throw new SettingsException($"another change has left replicas on {member}: run this command again");
+                var left = after.Stores.Where(store => HasReplicaOn(store, name)).SelectMany(StoreReport.LinesAbout);
+                var summary = $"{member} still has replicas: run this command again when their stores have a quorum";
+                throw new SettingsException(string.Join(Environment.NewLine, left.Prepend(summary)));
             }
 
             Console.WriteLine($"Member {member} has no replicas, and can be removed.");
@@ -88,7 +90,10 @@ internal static class StoreMoveCommands
     {
         var dryRun = new Option<bool>("--dry-run") { Description = "Only show the moves." };
         var noWait = StoreArguments.NoWait();
-        var command = new Command("rebalance", "Add missing replicas, and even out the members' replicas and leaders.") { dryRun, noWait };
+        var command = new Command("rebalance", "Add missing replicas, spread them over the zones, and even out replicas and leaders.")
+        {
+            dryRun, noWait,
+        };
         return StoreSession.WithAction(command, async (parsed, session, cancellationToken) =>
         {
             Print(await session.Call(admin => admin.RebalanceAsync(parsed.GetValue(dryRun), cancellationToken)));
@@ -101,8 +106,8 @@ internal static class StoreMoveCommands
                 var listed = await session.Wait(name: null, StoreAdministration.IsMoving, cancellationToken);
                 Reports.Warn(
                     from store in listed.Stores
-                    where store.Replicas.Count < store.Settings.Replicas
-                    select $"{store.Name} has {store.Replicas.Count} of {store.Settings.Replicas} replicas: no other member can take one");
+                    where store.Condition is { NextStep.Length: > 0 }
+                    select $"{store.Name}: {store.Condition.Detail}; {store.Condition.NextStep}");
                 Console.WriteLine("All moves are complete.");
             }
         });

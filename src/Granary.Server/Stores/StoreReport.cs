@@ -19,7 +19,7 @@ internal static class StoreReport
             Reports.Print(Reports.Table(5, heads, listed.Stores.Select(RowOf)));
         }
 
-        foreach (var line in listed.Stores.SelectMany(static store => NotesOf(store).Select(note => $"{store.Name}: {note}")))
+        foreach (var line in listed.Stores.SelectMany(LinesAbout))
         {
             Console.WriteLine(line);
         }
@@ -47,6 +47,11 @@ internal static class StoreReport
             Field("note", note);
         }
 
+        foreach (var warning in store.Condition?.Warnings ?? [])
+        {
+            Field("warning", warning);
+        }
+
         static void Field(string label, string text) => Console.WriteLine($"  {label + ':',-11}{text}");
     }
 
@@ -54,14 +59,14 @@ internal static class StoreReport
     public static string ProgressOf(StoreStatus store)
     {
         var changing = store.Replicas.Where(static replica => replica is not { Phase: StoreReplica.Types.Phase.Serving, Open: true });
-        var state = Lower(store.State) + (store.Leader.Length == 0 ? ", waiting for a leader, which needs a majority of the replicas" : "");
-        return string.Join("; ", [state, .. changing.Select(Describe), .. NotesOf(store)]);
+        var isProceeding = store.Condition is { Reason: StoreCondition.Types.Reason.ReplicasMoving };
+        return string.Join("; ", [Lower(store.State), .. changing.Select(Describe), .. isProceeding ? [] : NotesOf(store)]);
     }
 
-    public static IEnumerable<string> NotesOf(StoreStatus store) => store.PurgeTime != 0
-        ? [$"its data is kept until {Time(DateTimeOffset.FromUnixTimeSeconds(store.PurgeTime))}"]
-        : store.Replicas.Where(static replica => replica.Error.Length > 0)
-            .Select(static replica => $"the replica on {Reports.Name(replica.Member)} is not open: {replica.Error}").Concat(store.Errors);
+    /// <summary>The notes and warnings of a store, each with its name.</summary>
+    public static IEnumerable<string> LinesAbout(StoreStatus store) =>
+        NotesOf(store).Concat(store.Condition?.Warnings.Select(static text => $"warning: {text}") ?? [])
+            .Select(line => $"{store.Name}: {line}");
 
     public static string Describe(PlannedMove move) => (Reports.Name(move.From), Reports.Name(move.To)) switch
     {
@@ -76,10 +81,25 @@ internal static class StoreReport
         { Phase: StoreReplica.Types.Phase.Leaving } => " is leaving",
         { Open: true } => $" is {Lower(replica.Phase)} at revision {replica.Revision}",
         { Phase: StoreReplica.Types.Phase.Joining } => $" is joining, and has received {Reports.Size(replica.ReceivedBytes)}",
+        { Revision: > 0 } => $" is not open, and has revision {replica.Revision}",
         _ => " is not open",
     };
 
     public static string Time(DateTimeOffset time) => time.ToString("u", CultureInfo.InvariantCulture);
+
+    // A member of an earlier release reports no condition.
+    private static IEnumerable<string> NotesOf(StoreStatus store)
+    {
+        if (store.PurgeTime != 0)
+        {
+            return [$"its data is kept until {Time(DateTimeOffset.FromUnixTimeSeconds(store.PurgeTime))}"];
+        }
+
+        var failures = store.Replicas.Where(static replica => replica.Error.Length > 0)
+            .Select(static replica => $"the replica on {Reports.Name(replica.Member)} is not open: {replica.Error}");
+        string[] notes = [store.Condition?.Detail ?? "", .. failures, .. store.Errors, store.Condition?.NextStep ?? ""];
+        return notes.Where(static note => note.Length > 0).Distinct();
+    }
 
     private static string Describe(StoreRetention retention) => retention switch
     {
@@ -107,7 +127,7 @@ internal static class StoreReport
     private static string[] RowOf(StoreMember member) =>
     [
         Reports.Name(member.Name),
-        (member.Responds ? "up" : "down") + (member.Drained ? ", drained" : ""),
+        (member.Responds ? "up" : "down") + (member.Drained ? ", drained" : "") + (member.Zone.Length > 0 ? $", zone {member.Zone}" : ""),
         Reports.Count(member.Replicas),
         Reports.Count(member.MaxReplicas),
         Reports.Count(member.Leaders),

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Diagnostics;
 using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Protos;
@@ -10,25 +11,35 @@ using Grpc.Core;
 namespace Granary.Server.Stores;
 
 /// <summary>A command's connections to the members of the default store. It stays with one member until that fails.</summary>
-internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints) : IDisposable
+internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints, TimeSpan blockedTimeout) : IDisposable
 {
     private const string ServerPrefix = "granary: ";
 
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(30);
 
+    // Long enough for a member to restart.
+    private static readonly TimeSpan DefaultBlockedTimeout = TimeSpan.FromMinutes(1);
+
     private readonly RemoteServer[] _servers = [.. endpoints.Select(static endpoint => RemoteServer.Open(endpoint, CallTimeout))];
+    private TimeSpan _blockedTimeout = blockedTimeout;
     private int _current;
 
     public StatusLines Status { get; } = new();
 
     public static Command WithAction(Command command, Func<ParseResult, StoreSession, CancellationToken, Task> run)
     {
+        var blocked = NumberOptions.Duration("--blocked-timeout", "Stop waiting when the change has been blocked this long. [default: 1m]");
+        if (command.Options.Any(static option => option.Name == StoreArguments.NoWaitName))
+        {
+            command.Options.Add(blocked);
+        }
+
         var servers = new ServerArguments("Members of the default store, of which the next is used if one fails");
         servers.AddTo(command);
         command.SetAction((parsed, cancellationToken) => CommandErrors.Run(
             async () =>
             {
-                using var session = new StoreSession(servers.Read(parsed));
+                using var session = new StoreSession(servers.Read(parsed), parsed.GetValue(blocked) ?? DefaultBlockedTimeout);
                 try
                 {
                     await run(parsed, session, cancellationToken);
@@ -46,6 +57,8 @@ internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints) : I
     }
 
     public static SettingsException NoStore(string name) => new($"there is no store \"{name}\": `granary store list` shows all");
+
+    public void ExtendBlockedTimeout(TimeSpan? timeout) => _blockedTimeout = timeout > _blockedTimeout ? timeout.Value : _blockedTimeout;
 
     /// <summary>Makes a request, and tries each member at most once.</summary>
     /// <param name="request">Makes the calls at one member.</param>
@@ -103,14 +116,17 @@ internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints) : I
     public async Task<StoreStatus> StatusAfterChange(string name, bool waits, CancellationToken cancellationToken) =>
         (await Wait(name, store => waits && !StoreAdministration.IsReady(store), cancellationToken)).Stores[0];
 
-    /// <summary>Shows the progress of the pending stores until there is none, also through an outage of all members.</summary>
+    /// <summary>Shows the progress of the pending stores until there is none, also through a short outage of all members.</summary>
     /// <param name="name">The only store to consider, which must exist; null for all.</param>
     /// <param name="isPending">Whether a store is still awaited.</param>
     /// <param name="cancellationToken">A token that ends the wait, but not the change.</param>
+    /// <exception cref="SettingsException">All pending stores have been blocked for too long. The message has the remedies.</exception>
     public async Task<StoreListResponse> Wait(string? name, Func<StoreStatus, bool> isPending, CancellationToken cancellationToken)
     {
+        var unblockedAt = Stopwatch.GetTimestamp();
         while (true)
         {
+            string? obstacles;
             try
             {
                 var listed = await Call(admin => admin.ListCurrent(name, cancellationToken));
@@ -125,10 +141,24 @@ internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints) : I
                 {
                     Status.Show("stores left", Reports.Count(pending.Count));
                 }
+
+                obstacles = pending.TrueForAll(static store => store.Condition is { Blocked: true })
+                    ? string.Join(Environment.NewLine, pending.SelectMany(StoreReport.LinesAbout))
+                    : null;
             }
             catch (GranaryException exception) when (ConnectionFailure.IsTransient(exception))
             {
                 Status.Show("waiting for the cluster", Explain(exception));
+                obstacles = $"the default store does not respond ({Explain(exception)}): start a majority of its voters";
+            }
+
+            if (obstacles is null)
+            {
+                unblockedAt = Stopwatch.GetTimestamp();
+            }
+            else if (Stopwatch.GetElapsedTime(unblockedAt) > _blockedTimeout)
+            {
+                throw new SettingsException($"the change is blocked, and continues by itself once it can:{Environment.NewLine}{obstacles}");
             }
 
             await Task.Delay(StoreAdministration.PollInterval, cancellationToken);

@@ -81,6 +81,16 @@ public sealed class StoreLifecycleTests : StoreTest
         Assert.True(Directory.Exists(unknown));
     }
 
+    [Fact, Trait(Tier.Name, Tier.Full)]
+    public async Task An_abandoned_upload_expires_in_a_cluster_without_stores()
+    {
+        var server = await Found(1);
+        await Admin.StoreUploadAsync(new() { UploadId = 5, Data = Bytes("part") }, Call);
+        var upload = Assert.Single(Directory.GetFiles(Path.Combine(server.DataDirectory, "stores")));
+        File.SetLastWriteTimeUtc(upload, DateTime.UtcNow.AddHours(-2));
+        await Eventually.Holds("it is deleted", () => Task.FromResult(!File.Exists(upload)), Extended, Cancellation);
+    }
+
     [Fact]
     public async Task New_settings_apply_without_closing_a_connection()
     {

@@ -78,7 +78,7 @@ public sealed class StoreMoveTests : StoreTest
     [Fact, Trait(Tier.Name, Tier.Native)]
     public async Task A_single_server_that_has_grown_hosts_stores_and_a_rebalance_spreads_them()
     {
-        var group = NewGroup();
+        var group = NewGroup("--store-repair-delay=off");
         await group.Found(1, Cancellation);
         await AssertFails(Admin.StoreListAsync(new(), Call), StatusCode.FailedPrecondition, "--engine=raft");
         await group.Readmit(Stores.Prepare(group.PrepareJoiner()), Cancellation);

@@ -84,9 +84,116 @@ public sealed class StoreRecoveryTests : StoreTest
         // The returning members must not form a second quorum.
         await Stores.Group.StartAll(Cancellation);
         Assert.Equal("kept", await Read("a", lost[0], "later"));
-        await Admin.StoreRebalanceAsync(new(), Call);
-        Assert.Equal(3, (await Stores.AwaitReady("a", Cancellation)).Replicas.Count);
+        await Stores.Await("a", static store => store.State == StoreStatus.Types.State.Ready, Cancellation);
         Assert.Equal("kept", await Read("a", lost[1], "key"));
+    }
+
+    [Fact]
+    [Needs(Need.Etcd)]
+    public async Task A_bumped_revision_cancels_old_watches_and_reaches_new_replicas_snapshots_and_the_backup()
+    {
+        var survivor = NewGroup("--backup-interval=500ms").Prepare(1)[0];
+        var backup = Path.Combine(survivor.Home, "backup");
+        var ofStore = Path.Combine(backup, "stores", "a");
+        Stores.Prepare(survivor).Flags.Add($"--backup-url={backup}");
+        await survivor.StartAgain(Cancellation);
+        var lost = await Stores.AddHost(Cancellation, $"--backup-url={backup}");
+        await Create("a");
+        await Write("a", survivor, "key", "kept");
+        await Restore("before", revision: 2);
+        await lost.Kill(Cancellation);
+        await Stores.Await("a", static store => store.Condition.Reason == StoreCondition.Types.Reason.NoQuorum, Cancellation);
+
+        const long Bump = 1_000_000_000_000;
+        await Admin.StoreRecoverAsync(new() { Name = "a", Member = survivor.MemberName, BumpRevision = Bump }, Call);
+        Assert.Equal(Bump + 2, (await Stores.AwaitReady("a", Cancellation)).Revision);
+        var snapshot = Path.Combine(survivor.Home, "a.db");
+        Assert.Equal(0, (await EtcdctlAt(Stores.EndpointOf("a", survivor), "snapshot", "save", snapshot)).ExitCode);
+        Assert.Contains("compacted", (await EtcdctlAt(Stores.EndpointOf("a", survivor), "watch", "key", "--rev=5")).All);
+        using var watch = await OpenWatch.Start(Stores.Connect("a", survivor), "later");
+        Assert.Equal([Bump + 3], await watch.RevisionsThrough(await Write("a", survivor, "later", "kept")));
+        await Restore("after", Bump + 3);
+        Assert.Equal("kept", await Read("after", survivor, "later"));
+        Assert.Equal(0, (await Tool.Granary(Cancellation, "backup", "verify", ofStore)).ExitCode);
+        Assert.Contains("a recovery has skipped", (await CreateFrom("skipped", ofStore, "--to-revision=5")).All);
+
+        await survivor.Kill(Cancellation);
+        await Stores.Group.StartAll(Cancellation);
+        await Admin.StoreRebalanceAsync(new(), Call);
+        await Stores.AwaitReady("a", Cancellation);
+        Assert.Equal(Bump + 4, await Write("a", lost, "last", "kept"));
+        Assert.Contains($"at revision {Bump + 2}", (await CreateFrom("saved", snapshot)).All);
+
+        Task Restore(string store, long revision) => Eventually.Holds(
+            $"revision {revision} is restored",
+            async () => (await CreateFrom(store, ofStore, "--replicas=1", $"--to-revision={revision}")).ExitCode == 0,
+            Generous,
+            Cancellation);
+    }
+
+    [Fact]
+    [Needs(Need.Etcd)]
+    public async Task The_only_replica_survives_a_start_without_its_volume_and_a_forced_new_cluster()
+    {
+        var voter = await Found(1, "--max-stores=0");
+        var host = await Stores.AddHost(Cancellation, "--max-stores=1");
+        var store = await Create("a");
+        await Write("a", host, "key", "kept");
+        await host.Kill(Cancellation);
+        var volume = Path.Combine(host.Home, "volume");
+        Directory.Move(host.DataDirectory, volume);
+        await AssertRefused(host, "mount its volume", $"granary store drain {host.MemberName}");
+        await Eventually.Holds(
+            "a member without a replica reports the outage",
+            async () => await RaftGroup.Metric(voter, "granary_named_store_state", Cancellation) == 4,
+            Generous,
+            Cancellation);
+        Directory.Delete(host.DataDirectory, recursive: true);
+        Directory.Move(volume, host.DataDirectory);
+        await host.StartAgain(Cancellation);
+        Assert.Equal("kept", await Read("a", voter, "key"));
+
+        await Task.WhenAll(Members.Select(static member => member.Kill(Cancellation)));
+        voter.Flags.Add("--force-new-cluster");
+        voter.Flags.Add("--max-stores=1");
+        await voter.StartAgain(Cancellation);
+        await Logs(voter, $"leaves the store a without a replica. Its only data is in stores/{store.Id:x16} on {host.MemberName}");
+        await AssertRefused(host, "Keep this directory");
+
+        // These are the manual's steps.
+        await using var rescuer = Server.NotStarted(Product.Granary, "--engine=raft", "--force-new-cluster");
+        Directory.Move(DirectoryOf(store, host), rescuer.DataDirectory);
+        await rescuer.StartAgain(Cancellation);
+        var snapshot = Path.Combine(rescuer.Home, "a.db");
+        await Etcdctl(rescuer, "snapshot", "save", snapshot);
+        await Admin.StoreDeleteAsync(new() { Name = "a", Purge = true }, Call);
+        Assert.Equal(0, (await CreateFrom("a", snapshot)).ExitCode);
+        Assert.Equal("kept", await Read("a", voter, "key"));
+    }
+
+    [Fact]
+    [Needs(Need.Etcd)]
+    public async Task The_leases_of_a_restored_store_start_when_it_admits_clients()
+    {
+        var founder = await Found(1);
+        var blocked = await Stores.AddHost(Cancellation);
+        await PutWithLease(founder);
+        var snapshot = Path.Combine(founder.Home, "a.db");
+        await Etcdctl(founder, "snapshot", "save", snapshot);
+        var obstacle = Path.Combine(blocked.DataDirectory, "stores");
+        await File.WriteAllTextAsync(obstacle, "", Cancellation);
+        Assert.Contains("is creating", (await CreateFrom("a", snapshot, "--no-wait")).All);
+
+        // The restored lease would have expired before this one.
+        await PutWithLease(founder);
+        await Eventually.Holds("a later lease expires", async () => await Read(founder, "key") is null, Generous, Cancellation);
+        File.Delete(obstacle);
+        await Stores.AwaitReady("a", Cancellation);
+        Assert.Equal("leased", await Read("a", founder, "key"));
+        await Eventually.Holds("the lease expires", async () => await Read("a", founder, "key") is null, Generous, Cancellation);
+
+        static async Task PutWithLease(Server server) =>
+            await Etcdctl(server, "put", "key", "leased", "--lease", (await Etcdctl(server, "lease", "grant", "8")).Split(' ')[1]);
     }
 
     [Fact]
@@ -145,4 +252,10 @@ public sealed class StoreRecoveryTests : StoreTest
             await Stores.Prepare(member).StartAgain(Cancellation);
         }
     }
+
+    private static Task<Tool> EtcdctlAt(string endpoint, params string[] arguments) =>
+        Tool.End(Tool.Start(EtcdBinaries.Etcdctl, ["--endpoints", endpoint, .. arguments]), Cancellation);
+
+    private Task<Tool> CreateFrom(string store, params string[] from) => Tool.Granary(
+        Cancellation, ["store", "create", store, $"--port={Stores.PortOf(store)}", $"--endpoints={Members[0].Address}", "--from", .. from]);
 }

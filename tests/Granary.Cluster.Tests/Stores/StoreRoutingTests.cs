@@ -39,8 +39,10 @@ public sealed class StoreRoutingTests : StoreTest
             await AssertFails(new KV.KVClient(guest).PutAsync(put, Call), StatusCode.PermissionDenied, "etcdserver: permission denied");
             await AssertFails(new KV.KVClient(other).PutAsync(put, Call), StatusCode.PermissionDenied, "not allow the client \"operator\"");
             await AssertFails(new KV.KVClient(unknown).PutAsync(put, Call), StatusCode.NotFound, "there is no store \"b\"");
-            Assert.Equal(HttpStatusCode.OK, await StatusOfReusedConnection(member, "a"));
-            Assert.Equal(HttpStatusCode.MisdirectedRequest, await StatusOfReusedConnection(member, "b"));
+            await AssertHostsAreChecked(member);
+            await Logs(member, "the store a does not allow the client \"operator\"");
+            var audited = await File.ReadAllTextAsync(AuditLogOf(member), Cancellation);
+            Assert.Matches("""KV/Put","store":"a","user":"operator","peer":"ipv4:.*PermissionDenied""", audited);
         }
 
         Assert.Null(await Read(operators, "key"));
@@ -50,6 +52,8 @@ public sealed class StoreRoutingTests : StoreTest
         await admin.StoreSetAsync(new() { Name = "a", Settings = settings }, Call);
         Assert.NotEqual(StatusCode.DeadlineExceeded, (await Assert.ThrowsAsync<RpcException>(watch.Next)).StatusCode);
     }
+
+    private static string AuditLogOf(Server member) => Path.Combine(member.Home, "audit.log");
 
     private static string UrlOf(Server member, string store) => $"https://{store}.{member.MemberName}.test:{new Uri(member.Address).Port}";
 
@@ -65,7 +69,7 @@ public sealed class StoreRoutingTests : StoreTest
             [
                 $"--listen-client-urls=https://{member.Endpoint}", $"--advertise-client-urls=https://{member.Endpoint}",
                 $"--cert-file={certificate}", $"--key-file={key}", $"--trusted-ca-file={_authority.CertificateFile}",
-                $"--advertise-store-urls={UrlOf(member, "{store}")}",
+                $"--advertise-store-urls={UrlOf(member, "{store}")}", $"--audit-log={AuditLogOf(member)}",
             ];
             Array.ForEach(flags, member.Flags.Add);
         }
@@ -73,19 +77,35 @@ public sealed class StoreRoutingTests : StoreTest
         await group.StartAll(Cancellation);
     }
 
-    // Like a browser, it asks for a store on a connection that it has opened to the store "a".
-    private async Task<HttpStatusCode> StatusOfReusedConnection(Server member, string store)
+    // A proxy or a browser sends requests on a connection that it has opened with another name, or with none.
+    private async Task AssertHostsAreChecked(Server member)
     {
+        const string Refused = "names another store";
         var (certificate, key) = _authority.Issue("root");
-        var opened = new Uri(UrlOf(member, "a"));
-        string[] arguments =
-        [
-            "--silent", "--http2", "--noproxy", "*", "--output", "/dev/null", "--write-out", "%{http_code}",
-            "--cacert", _authority.CertificateFile, "--cert", certificate, "--key", key, "--resolve", $"{opened.Authority}:127.0.0.1",
-            "--header", $"Host: {new Uri(UrlOf(member, store)).Authority}", $"{opened}version",
-        ];
-        var curl = await Tool.End(Tool.Start(Needs.Use(Need.Curl), arguments), Cancellation);
-        return Enum.Parse<HttpStatusCode>(curl.Output);
+        var a = new Uri(UrlOf(member, "a")).Authority;
+        var b = new Uri(UrlOf(member, "b")).Authority;
+        string[][] protocols = [["--http1.1"], ["--http2"], ["--http2", "--header", "content-type: application/grpc", "--data", ""]];
+        foreach (var protocol in protocols)
+        {
+            Assert.DoesNotContain(Refused, await Request(a, a.ToUpperInvariant(), protocol), StringComparison.Ordinal);
+            Assert.DoesNotContain(Refused, await Request(a, "upstream", protocol), StringComparison.Ordinal);
+            Assert.Contains(Refused, await Request(a, b, protocol), StringComparison.Ordinal);
+            Assert.Contains(Refused, await Request(member.Endpoint, a, protocol), StringComparison.Ordinal);
+        }
+
+        Assert.StartsWith("HTTP/2 421", await Request(a, "alias.test", ["--header", "sec-fetch-site: none"]), StringComparison.Ordinal);
+
+        async Task<string> Request(string opened, string host, string[] more)
+        {
+            string[] arguments =
+            [
+                "--silent", "--include", "--noproxy", "*", "--cacert", _authority.CertificateFile, "--cert", certificate, "--key", key,
+                "--connect-to", $"::{member.Endpoint}", "--header", $"Host: {host}", .. more, $"https://{opened}/version",
+            ];
+            var curl = await Tool.End(Tool.Start(Needs.Use(Need.Curl), arguments), Cancellation);
+            Assert.StartsWith("HTTP/", curl.Output, StringComparison.Ordinal);
+            return curl.Output;
+        }
     }
 
     private GrpcChannel Connect(Server member, string? store, string commonName)

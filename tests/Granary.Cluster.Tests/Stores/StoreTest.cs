@@ -35,9 +35,11 @@ public abstract class StoreTest : GroupTest
         Eventually.Holds(what, () => Task.FromResult(holds()), Generous, Cancellation);
 
     /// <summary>Creates the group without members. Its election timeout is long enough that a busy machine causes no election.</summary>
-    protected RaftGroup NewGroup(params string[] flags)
+    protected RaftGroup NewGroup(params string[] flags) => NewGroup(hasWires: false, flags);
+
+    protected RaftGroup NewGroup(bool hasWires, params string[] flags)
     {
-        Stores = new StoreCluster(Own(new RaftGroup(Product.Granary, ["--election-timeout=3000", .. flags])));
+        Stores = new StoreCluster(Own(new RaftGroup(Product.Granary, ["--election-timeout=3000", .. flags]) { HasWires = hasWires }));
         return Stores.Group;
     }
 

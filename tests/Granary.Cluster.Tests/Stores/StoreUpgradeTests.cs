@@ -6,6 +6,50 @@ namespace Granary.Cluster.Tests.Stores;
 public sealed class StoreUpgradeTests : StoreTest
 {
     [Fact]
+    public async Task A_held_upgrade_under_load_repairs_nothing_and_returns_and_a_complete_one_repairs()
+    {
+        var release = await Releases.Program(Releases.Last, Cancellation);
+        NewGroup("--election-timeout=5000").Program = release;
+        await Stores.Found(3, Cancellation);
+
+        // This leaves one store without its third replica.
+        await Admin.StoreDrainAsync(new() { Member = Members[2].MemberName }, Call);
+        await Create("short");
+        await Admin.StoreDrainAsync(new() { Member = Members[2].MemberName, Undo = true }, Call);
+        await Create("loaded");
+        var puts = 0;
+
+        await RestartAll(program: null, "--hold-upgrade");
+        var held = await Stores.AwaitReady("short", Cancellation);
+        Assert.Contains("repair needs cluster version 5", held.Condition.NextStep, StringComparison.Ordinal);
+        await Create("added");
+        await Write("added", Members[0], "key", "kept");
+        await RestartAll(release);
+        Assert.Equal(2, (await Stores.AwaitReady("short", Cancellation)).Replicas.Count);
+        Assert.Equal("kept", await Read("added", Members[1], "key"));
+
+        await RestartAll(program: null);
+        await Stores.Await("short", static store => store is { Condition.ServingReplicas: 3, Condition.Warnings: [] }, Cancellation);
+        Assert.Equal(puts + 2, await Write("loaded", Members[0], "last", ""));
+
+        async Task RestartAll(string? program, params string[] flags)
+        {
+            foreach (var member in Members)
+            {
+                var writer = new StoreWriter(Stores.Connect("loaded", AnyBut(Stores.Group, member)), TimeSpan.FromMilliseconds(10));
+                Assert.Equal(0, await member.Stop(Cancellation));
+                member.Program = program;
+                member.Variables["GRANARY_ZONE"] = Stores.ZoneOf(member);
+                member.Flags.Remove("--hold-upgrade");
+                Array.ForEach(flags, member.Flags.Add);
+                await member.StartAgain(Cancellation);
+                await Stores.AwaitReady("loaded", Cancellation);
+                puts += await writer.Stop();
+            }
+        }
+    }
+
+    [Fact]
     public async Task Stores_are_replicated_relayed_and_moved_between_the_releases()
     {
         NewGroup().Program = await Releases.Program(Releases.Last, Cancellation);

@@ -12,15 +12,43 @@ public sealed class StoreCommandTests : StoreCommandTest
     public async Task A_new_store_serves_etcdctl_and_appears_in_the_list_and_in_the_metrics_of_the_alerts()
     {
         await Cluster.Found(1, Cancellation);
-        Expect(0, $"etcdctl --endpoints {Cluster.AddressOf("team-a", First)} ", await Create("team-a"));
+        Expect(0, $"etcdctl --endpoints {Cluster.AddressOf("team-a", First)} ", await Create("team-a", "--replicas=1"));
         Expect(0, "OK", await Etcdctl("team-a", "put greeting hello"));
         Assert.Matches($@"team-a\W+ready.*{First.MemberName}.* 2 ", (await Store("list")).Output);
 
-        var metrics = await PlainHttp.Get($"{First.Address}/metrics", Cancellation);
+        var metrics = "";
+        await AwaitMetrics(() => metrics.Contains("granary_named_store_state{store=\"team-a\"} 1", StringComparison.Ordinal));
         var alerts = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "silo-config", "telemetry", "alerts.yml"), Cancellation);
         var names = alerts.Split(' ', '(', ')').Where(static word => word.StartsWith("granary_named_", StringComparison.Ordinal)).ToList();
         Assert.NotEmpty(names);
-        Assert.All(names, name => Assert.Contains($"{name}{{store=\"team-a\"}}", metrics, StringComparison.Ordinal));
+        Assert.All(names, name => Assert.Matches($"\n{name}(\\{{store=\"team-a\"\\}}|(?<=host_zones)) ", metrics));
+
+        // The last state of a deleted store would keep its alert firing.
+        Expect(0, "deleted", await Store("delete team-a --yes"));
+        await AwaitMetrics(() => !metrics.Contains("team-a", StringComparison.Ordinal));
+
+        Task AwaitMetrics(Func<bool> holds) => Eventually.Holds(
+            "the metrics follow the store",
+            async () =>
+            {
+                metrics = await PlainHttp.Get($"{First.Address}/metrics", Cancellation);
+                return holds();
+            },
+            Generous,
+            Cancellation);
+    }
+
+    [Fact]
+    public async Task A_retention_without_a_unit_has_the_mode_of_the_store_or_else_of_the_server()
+    {
+        Cluster.Prepare(Cluster.Group.Prepare(1)[0]).Flags.Add("--auto-compaction-mode=revision");
+        First.Flags.Add("--raft-log-bytes=128MiB");
+        await First.StartAgain(Cancellation);
+        Expect(0, "200 revisions", await Create("a", "--auto-compaction-retention=200"));
+        Expect(0, "300 revisions", await Store("set a --auto-compaction-retention 300"));
+        Expect(0, " 1h", await Store("set a --auto-compaction-retention 1h"));
+        Expect(0, " 2h", await Create("a", "--or-set", "--auto-compaction-retention=2"));
+        Assert.Contains("For a named store, set --store-raft-log-bytes", First.Log, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -36,7 +64,7 @@ public sealed class StoreCommandTests : StoreCommandTest
         Assert.StartsWith("granary: retrying", await declaring.StandardError.ReadLineAsync(Cancellation), StringComparison.Ordinal);
         await First.StartAgain(Cancellation);
         var created = await Tool.End(declaring, Cancellation);
-        Expect(0, "is ready", created);
+        Expect(0, "it has 1 of 3 replicas", created);
         Expect(0, "every client of the default store", created);
         Expect(0, "OK", await Etcdctl("a", "--user root:secret put k v"));
 
@@ -116,7 +144,7 @@ public sealed class StoreCommandTests : StoreCommandTest
         First.Flags.Add($"--backup-url={backup}");
         First.Flags.Add("--backup-interval=1s");
         await First.StartAgain(Cancellation);
-        Expect(0, "is ready", await Create("a", "--quota-backend-bytes=50MB", "--auto-compaction-retention=2"));
+        Expect(0, "is ready", await Create("a", "--quota-backend-bytes=50MB", "--auto-compaction-retention=2", "--replicas=1"));
         await AwaitBackup(revision: 1);
         await Etcdctl("a", "put k first");
         await Etcdctl("a", "put k second");
@@ -130,9 +158,19 @@ public sealed class StoreCommandTests : StoreCommandTest
 
         var settings = (await StatusOf("a")).Settings;
         Expect(0, "deleted", await Store("delete a --purge --yes"));
+        Expect(0, "the clients of the store a may still use", await Store("create d --from", ofStore));
         Expect(0, "is ready", await Store("create a --from", ofStore));
         Assert.Equal(settings, (await StatusOf("a")).Settings);
         Expect(0, "second", await Etcdctl("a", "get k"));
+
+        // A declaration may follow a purge, but not the loss of the cluster.
+        Expect(0, "deleted", await Store("delete a --purge --yes"));
+        Expect(0, "at revision 1", await Create("a", "--or-set"));
+        await First.Stop(Cancellation);
+        Directory.Delete(First.DataDirectory, recursive: true);
+        await First.StartAgain(Cancellation);
+        Expect(1, $"granary store create a --from {ofStore}", await Create("a", "--or-set"));
+        Expect(0, "at revision 1", await Create("new", "--or-set"));
 
         Task AwaitBackup(int revision) => Eventually.Holds(
             $"the backup has revision {revision}",

@@ -16,9 +16,14 @@ public sealed class StoreMoveCommandTests : StoreCommandTest
         var store = await Cluster.Create("a", Cancellation, static request => request.Settings.Replicas = 1);
         await Etcdctl("a", "put k moved");
         Expect(0, "is complete", await Store($"move a --from {store.Leader} --to {source.MemberName}"));
-        await source.Kill(Cancellation);
 
+        // The target cannot create its directory.
+        var obstacle = Path.Combine(Cluster.MemberNamed(target).DataDirectory, "stores");
+        await File.WriteAllTextAsync(obstacle, "", Cancellation);
         var move = $"move a --from {source.MemberName} --to {target}";
+        Expect(1, $"a: the replica on {target} has failed", await Store(move, "--blocked-timeout=1s"));
+        await source.Kill(Cancellation);
+        File.Delete(obstacle);
         var moving = Tool.StartGranary(["store", .. move.Split(' '), Endpoints]);
         try
         {
@@ -53,14 +58,15 @@ public sealed class StoreMoveCommandTests : StoreCommandTest
         Expect(0, "can get replicas again", await Store($"drain {host.MemberName} --undo"));
         Expect(0, $"a: add a replica on {host.MemberName}", await Store("rebalance --dry-run"));
         Assert.Single((await StatusOf("a")).Replicas);
-        Expect(0, "a has 2 of 3 replicas", await Store("rebalance"));
+        Expect(0, "a: it has 2 of 3 replicas", await Store("rebalance"));
 
         var recover = $"recover a --from {First.MemberName}";
         Expect(1, "has a quorum", await Store(recover, "--yes"));
         await host.Kill(Cancellation);
         await Cluster.Await("a", static status => status.Leader.Length == 0, Cancellation);
+        Expect(1, $"`granary store {recover}`", await Store($"drain {host.MemberName} --reduce"));
         Expect(2, "pass --yes", await Store(recover));
-        Expect(0, "1 of 3", await Store(recover, "--yes"));
+        Expect(0, "at revision 1002", await Store(recover, "--yes", "--bump-revision=1000", "--mark-compacted"));
         Expect(0, "kept", await Etcdctl("a", "put k new --prev-kv"));
     }
 }

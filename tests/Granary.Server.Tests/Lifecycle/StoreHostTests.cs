@@ -1,4 +1,6 @@
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Placement;
+using Granary.Grains.Replication;
 using Granary.Hosting.Stores;
 using Granary.Testing;
 using Microsoft.Extensions.DependencyInjection;
@@ -39,6 +41,22 @@ public sealed class StoreHostTests
         var classes = typeof(KeyRangeGrain).Assembly.GetTypes().Where(static type => type.IsSubclassOf(typeof(Grain)));
         var activators = server.Services.GetServices<IConfigureGrainTypeComponents>().OfType<StoreGrainActivator>();
         Assert.Empty(classes.Except(activators.Select(static activator => activator.GrainClass)));
+    }
+
+    [Fact]
+    public async Task A_named_store_and_its_grains_get_no_service_of_the_default_store()
+    {
+        await using var server = await InProcessServer.Start(Cancellation);
+        await using var named = new StoreContainer();
+        named.Build(server.Services, isNamed: true);
+        Assert.Null(named.GetService<IHostApplicationLifetime>());
+        Assert.Null(named.GetService<ResponseBudget>());
+
+        server.Services.GetRequiredService<StoreActivations>().Open(store: 1, named);
+        var silo = server.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString();
+        var grain = new StoreGrainFactory(server.Services.GetRequiredService<IGrainFactory>(), storeId: 1).GetGrain<IReplicaGrain>(silo);
+        var failure = await Assert.ThrowsAnyAsync<Exception>(async () => await grain.AppliedIndex(Cancellation));
+        Assert.Contains("Unable to resolve service", $"{failure}", StringComparison.Ordinal);
     }
 
     [Fact]

@@ -233,6 +233,24 @@ public sealed partial class MetricsTests
                       - { expr: 'count(ALERTS{alertname="GranarySubscriberNearCompaction"})', eval_time: 6m, exp_samples: [{ value: 2 }] }
                   - interval: 1m
                     input_series:
+                      - { series: 'granary_named_store_state{store="ready", instance="a"}', values: "1+0x40" }
+                      - { series: 'granary_named_store_state{store="ready", instance="cut-off"}', values: "4+0x40" }
+                      - { series: 'granary_named_store_state{store="lost", instance="a"}', values: "4+0x40" }
+                      - { series: 'granary_named_store_state{store="short", instance="a"}', values: "3+0x40" }
+                      - { series: 'granary_named_store_critical_zones{store="skewed", instance="a"}', values: "1+0x40" }
+                      - { series: 'granary_named_store_serving_replicas{store="skewed", instance="a"}', values: "3+0x40" }
+                      - { series: 'granary_named_store_critical_zones{store="single", instance="a"}', values: "1+0x40" }
+                      - { series: 'granary_named_store_serving_replicas{store="single", instance="a"}', values: "1+0x40" }
+                      - { series: 'granary_named_store_host_zones{instance="a"}', values: "3+0x40" }
+                    promql_expr_test:
+                      - expr: count by (alertname, store) (ALERTS{alertstate="firing", store!=""})
+                        eval_time: 35m
+                        exp_samples:
+                          - { labels: '{alertname="GranaryNamedStoreUnavailable", store="lost"}', value: 1 }
+                          - { labels: '{alertname="GranaryNamedStoreNotReady", store="short"}', value: 1 }
+                          - { labels: '{alertname="GranaryNamedStoreDependsOnOneZone", store="skewed"}', value: 1 }
+                  - interval: 1m
+                    input_series:
                       - { series: 'granary_named_store_open{store="degraded", instance="a"}', values: "0+0x12" }
                       - { series: 'granary_named_store_open{store="degraded", instance="b"}', values: "1+0x12" }
                       - { series: 'granary_named_store_has_leader{store="degraded", instance="a"}', values: "0+0x12" }

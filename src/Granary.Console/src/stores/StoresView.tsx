@@ -52,7 +52,7 @@ export function StoresView() {
               <th scope="row">
                 <bdi>{member.name}</bdi>
               </th>
-              <td>{`${member.responds ? 'up' : 'down'}${member.drained ? ', drained' : ''}`}</td>
+              <td>{`${member.responds ? 'up' : 'down'}${member.drained ? ', drained' : ''}${member.zone ? `, zone ${member.zone}` : ''}`}</td>
               <Figure text={`${member.replicas ?? 0} of ${member.max_replicas ?? 0}`} />
               <Figure text={number(member.leaders ?? 0)} />
             </tr>
@@ -81,9 +81,10 @@ function actionsOf(store: StoreStatus, all: readonly StoreStatus[]): Action[] {
 }
 
 function Row({ store, actions, onAction }: { store: StoreStatus; actions: Action[] | null; onAction: (action: Action) => void }) {
-  const { name, state = 'CREATING', endpoints = [], replicas = [], errors = [], purge_time: purgeTime } = store;
+  const { name, state = 'CREATING', endpoints = [], replicas = [], errors = [], condition = {}, purge_time: purgeTime } = store;
   const tone = state === 'READY' ? 'good' : state === 'DEGRADED' || state === 'UNAVAILABLE' ? 'bad' : '';
-  const notes = purgeTime ? [`kept until ${new Date(Number(purgeTime) * 1000).toLocaleString()}`] : errors;
+  const findings = new Set([condition.detail ?? '', ...errors, condition.next_step ?? '', ...(condition.warnings ?? [])]);
+  const notes = purgeTime ? [`kept until ${new Date(Number(purgeTime) * 1000).toLocaleString()}`] : [...findings].filter(Boolean);
   // The browser is known to reach this host.
   const nearest = endpoints.find((url) => url.includes(`//${location.hostname}:`)) ?? endpoints[0];
   return (

@@ -23,11 +23,12 @@ export interface StoreStatus {
   size_bytes?: string;
   errors?: string[];
   purge_time?: string;
+  condition?: { detail?: string; next_step?: string; warnings?: string[] };
 }
 
 export interface StoreList {
   stores?: StoreStatus[];
-  members?: { id: string; name: string; responds?: boolean; drained?: boolean; replicas?: number; leaders?: number; max_replicas?: number }[];
+  members?: { id: string; name: string; responds?: boolean; drained?: boolean; zone?: string; replicas?: number; leaders?: number; max_replicas?: number }[];
 }
 
 export const route = (method: string): string => `/v3/granary/store/${method}`;

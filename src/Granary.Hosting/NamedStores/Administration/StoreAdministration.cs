@@ -1,11 +1,11 @@
 using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Api.Services;
-using Granary.Backup.Histories;
 using Granary.Hosting.Lifetime;
 using Granary.Protos.Admin;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
+using Granary.Settings;
 
 namespace Granary.Hosting.NamedStores.Administration;
 
@@ -30,7 +30,7 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
             {
                 // Its leadership may be passing to the preferred member.
                 response.Store = await StatusOf(id, request.Name, cancellationToken);
-                if (isOverdue || response.Store.State != StoreStatus.Types.State.Unavailable)
+                if (isOverdue || response.Store.Leader.Length > 0)
                 {
                     break;
                 }
@@ -54,31 +54,36 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
         var stores = (request.IncludeDeleted ? survey.State.Stores : survey.State.LiveStores())
             .Where(store => request.Name.Length == 0 || store.Name == request.Name)
             .OrderBy(static store => store.Name, StringComparer.Ordinal).ThenBy(static store => store.PurgeAt);
-        return new StoreListResponse { Stores = { stores.Select(survey.StatusOf) }, Members = { survey.Members() } };
+        return new StoreListResponse
+        {
+            Stores = { stores.Select(survey.StatusOf) },
+            Members = { survey.Members() },
+            CompactsByRevision = environment.Options.AutoCompactionMode == AutoCompactionMode.Revision,
+            ClusterVersion = survey.State.Version,
+        };
     }
 
     public async Task<StoreSetResponse> Set(StoreSetRequest request, CancellationToken cancellationToken)
     {
         var settings = request.Settings ?? new();
         var survey = await ClusterSurvey.Take(Catalog, settings.Port, cancellationToken);
-        var state = await Catalog.Change(Edit, cancellationToken);
+        var state = await Catalog.Change(survey.Observed, Edit, cancellationToken);
         return new StoreSetResponse { Store = await StatusOf(state.FindStore(request.Name)!.Id, request.Name, cancellationToken) };
 
         void Edit(CatalogEdit edit)
         {
             var store = edit.Store(request.Name);
-            var before = store.Clone();
+            var oldPort = store.Port;
             StoreRowSettings.Apply(settings, store, environment.Options);
-            if (store.Port != before.Port)
+            if (store.Port != oldPort)
             {
                 edit.RequireUnique(store);
                 survey.RequireFree(store.Port);
             }
 
-            survey.ApplyTo(edit.Placement);
-            if (store.WantedReplicas != before.WantedReplicas && !edit.Placement.Resize(store))
+            if (settings.HasReplicas)
             {
-                throw CatalogErrors.Refused($"too few members can take {store.WantedReplicas} replicas{edit.Placement.Obstacles(store)}");
+                edit.Resize(store, settings.Replicas);
             }
         }
     }
@@ -132,26 +137,10 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
     public async Task<StoreRecoverResponse> Recover(StoreRecoverRequest request, CancellationToken cancellationToken)
     {
         var survey = await SurveyAllRunningHosts(request.Name, cancellationToken);
-        await Catalog.Change(Edit, cancellationToken);
+        await Catalog.Change(survey.Observed, Edit, cancellationToken);
         return new StoreRecoverResponse();
 
-        void Edit(CatalogEdit edit)
-        {
-            var store = edit.Store(request.Name);
-            var member = edit.Member(request.Member);
-            var running = store.Replicas.Where(replica => survey.ReportOf(replica) is { Error.Length: 0 } or { Revision: > 0 }).ToList();
-            var voters = running.Count(StoreRows.ServesClients);
-            if (!store.IsForced && (running.Exists(replica => survey.ReportOf(replica)!.IsLeader) || voters > store.Replicas.Count / 2))
-            {
-                throw CatalogErrors.Refused($"the store {store.Name} has a quorum: replace its lost replicas with `granary store move`");
-            }
-
-            var hasData = running.Exists(replica => replica.Host == member.Id && survey.ReportOf(replica)!.Revision > 0);
-            if (!hasData || !store.TryForce(member.Id))
-            {
-                throw CatalogErrors.Refused($"member {member.Name} runs no complete replica of {store.Name}: choose another");
-            }
-        }
+        void Edit(CatalogEdit edit) => edit.Recover(edit.Store(request.Name), edit.Member(request.Member), request.BumpRevision);
     }
 
     // A member that is starting or busy must not count as lost.
@@ -161,8 +150,8 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
         {
             var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
             var active = (await Catalog.Read()).Active;
-            var silent = survey.State.FindStore(store)?.Replicas
-                .FirstOrDefault(replica => replica.ServesClients() && active.Contains(replica.Host) && survey.ReportOf(replica) is null);
+            var silent = survey.State.FindStore(store)?.Voters()
+                .FirstOrDefault(replica => active.Contains(replica.Host) && survey.Observed.ReportOf(replica) is null);
             if (silent is null)
             {
                 return survey;
@@ -170,7 +159,7 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
 
             if (Stopwatch.GetElapsedTime(start) > environment.Options.Times.RequestTimeout)
             {
-                var member = ClusterSurvey.NameOf(survey.State, silent.Host);
+                var member = survey.State.NameOf(silent.Host);
                 throw CatalogErrors.Refused($"member {member} is running, but has not reported its replica: try again, or stop it");
             }
         }
@@ -185,15 +174,15 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
     private async Task<StoreMoveResponse> Plan(Action<CatalogEdit> plan, bool isDryRun, CancellationToken cancellationToken)
     {
         var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
-        IReadOnlyList<(string Store, ulong From, ulong To)> moves = [];
+        IReadOnlyList<ReplicaMove> moves = [];
         if (isDryRun)
         {
             var current = await Catalog.Read();
-            Edit(new CatalogEdit(current.Cluster.Clone(), current.Active));
+            Edit(new CatalogEdit(current.Cluster.Clone(), survey.Observed));
         }
         else
         {
-            await Catalog.Change(Edit, cancellationToken);
+            await Catalog.Change(survey.Observed, Edit, cancellationToken);
         }
 
         return new StoreMoveResponse
@@ -203,13 +192,12 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
 
         void Edit(CatalogEdit edit)
         {
-            survey.ApplyTo(edit.Placement);
             plan(edit);
 
             // After an unknown outcome, the plan may find its own moves.
             moves = edit.Placement.Moves.Count > 0 ? edit.Placement.Moves : moves;
         }
 
-        string NameOf(ulong member) => ClusterSurvey.NameOf(Catalog.State, member);
+        string NameOf(ulong member) => Catalog.State.NameOf(member);
     }
 }

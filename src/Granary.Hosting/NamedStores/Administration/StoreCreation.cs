@@ -27,7 +27,7 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
     private readonly StoreCatalog _catalog = environment.Catalog;
     private readonly StoreDirectories _directories = environment.Directories;
     private readonly StoreSettings _settings = request.Settings ?? new();
-    private readonly StoreRow _row = StoreRowSettings.New(request.Name, environment.Options);
+    private readonly StoreRow _row = StoreRowSettings.New(request.Name, request.Settings, environment.Options);
     private readonly HashSet<int> _busyPorts = [];
 
     private bool ChoosesPort => !_settings.HasPort && environment.Options.Stores.UrlPatterns.Count == 0;
@@ -35,7 +35,7 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
     /// <summary>Returns the store's ID.</summary>
     public async Task<ulong> Run(CancellationToken cancellationToken)
     {
-        var survey = await Check(cancellationToken);
+        await Check(cancellationToken);
         if (request.DryRun)
         {
             return 0;
@@ -47,8 +47,11 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
         try
         {
             await OwnThread.Run(() => Build(cancellationToken)).Unwrap();
+
+            // A restore can take minutes.
+            var observed = await _catalog.Survey(port: 0, cancellationToken);
             mayBeInCatalog = true;
-            await _catalog.Change(edit => Add(edit, survey), CancellationToken.None);
+            await _catalog.Change(observed, Add, CancellationToken.None);
             return _row.Id;
         }
         catch (Exception exception) when (!mayBeInCatalog || exception is EtcdException)
@@ -63,7 +66,7 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
         }
     }
 
-    private async Task<ClusterSurvey> Check(CancellationToken cancellationToken)
+    private async Task Check(CancellationToken cancellationToken)
     {
         StoreRowSettings.Apply(_settings, _row, environment.Options);
         _row.HasOrigin = request.UploadId != 0 || rootHash is not null;
@@ -74,8 +77,13 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
         }
 
         var current = await _catalog.Read();
-        new CatalogEdit(current.Cluster, current.Active).RequireUnique(_row);
+        new CatalogEdit(current.Cluster, MemberObservations.OfLeader(current)).RequireUnique(_row);
         RequireProtection(hasAuth: _row.HasOrigin && !request.AuthDisabled);
+        if (request is { RefuseIfBackedUp: true, UploadId: 0 } && environment.Options.Backup.Url is { } backup)
+        {
+            await ForeignBackups.RequireNone(backup, _row.Name, current.Cluster, cancellationToken);
+        }
+
         ClusterSurvey survey;
         do
         {
@@ -84,14 +92,12 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
         }
         while (ChoosesPort && survey.ErrorsOfPort(_row.Port).Any() && _busyPorts.Count < MaxPortAttempts && _busyPorts.Add(_row.Port));
 
-        Add(new CatalogEdit(current.Cluster.Clone(), current.Active), survey);
+        Add(new CatalogEdit(current.Cluster.Clone(), survey.Observed));
         survey.RequireFree(_row.Port);
         if (environment.Shortage() is { } shortage)
         {
             throw CatalogErrors.Refused($"member {environment.Options.Name} {shortage}: send the request to another member");
         }
-
-        return survey;
     }
 
     private void RequireProtection(bool hasAuth)
@@ -104,22 +110,33 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
         }
     }
 
-    private void Add(CatalogEdit edit, ClusterSurvey survey)
+    private void Add(CatalogEdit edit)
     {
+        // After an unknown outcome, the edit may find its own store.
+        if (edit.State.Stores.Any(store => store.Id == _row.Id))
+        {
+            return;
+        }
+
         // A concurrent request may have taken the port that was tried.
         var row = _row.Clone();
         row.Port = ChoosesPort ? FreePort(edit.State) : row.Port;
-        survey.ApplyTo(edit.Placement);
+        if (request.RefuseUsedPort && !ChoosesPort && PortHistory.OtherUserOf(edit.State, row) is { } other)
+        {
+            throw CatalogErrors.Refused($"the clients of the store {other} may still use port {row.Port}: choose another");
+        }
+
         edit.Create(row, isCountExact: _settings.HasReplicas);
     }
 
-    // A deleted store's clients may still be connecting to its port.
     private int FreePort(ClusterState state)
     {
-        var (first, last) = environment.Options.Stores.Ports ?? StoreHostingOptions.DefaultPorts;
-        var taken = state.Stores.Where(store => store.Id != _row.Id).Select(static store => store.Port).Concat(_busyPorts);
-        return Enumerable.Range(first, last - first + 1).Except(taken).FirstOrDefault() is > 0 and var port ? port
-            : throw CatalogErrors.Refused($"all ports in {first}-{last} are taken: widen --store-ports, or purge a deleted store");
+        var hosting = environment.Options.Stores;
+        var (first, last) = hosting.Ports ?? StoreHostingOptions.DefaultPorts;
+        var port = PortHistory.Choose(state, Enumerable.Range(first, last - first + 1).Except(_busyPorts), hosting.ReusesPorts);
+        return port != 0 ? port : throw CatalogErrors.Refused(
+            $"all ports in {first}-{last} are taken, or may still be used by the clients of an earlier store: " +
+            "widen --store-ports, pass a released one as --port, or start the members with --reuse-store-ports");
     }
 
     private Task Build(CancellationToken cancellationToken)

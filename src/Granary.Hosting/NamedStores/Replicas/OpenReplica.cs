@@ -1,25 +1,21 @@
-using System.Diagnostics.Metrics;
-using Granary.Api.Calls;
-using Granary.Api.Services;
+using Granary.Api.Membership;
 using Granary.Backup.Uploading;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Placement;
 using Granary.Grains.Replication;
 using Granary.Hosting.Data;
+using Granary.Hosting.Engines;
 using Granary.Hosting.Http;
 using Granary.Hosting.Lifetime;
-using Granary.Hosting.Listening;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.NamedStores.Routing;
 using Granary.Hosting.Stores;
-using Granary.Mvcc.Auth;
 using Granary.Replication.Raft;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 using Granary.Settings;
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting.Internal;
 using Microsoft.Extensions.Logging.Abstractions;
 using OpenTelemetry.Metrics;
@@ -28,18 +24,15 @@ namespace Granary.Hosting.NamedStores.Replicas;
 
 /// <summary>One run of a named store's replica. It is to its <see cref="StoreHost"/> what the server is to the default store's.</summary>
 /// <remarks>
-/// It gives the store a lifetime, loggers, meters and shares of the budgets in place of the process's, so that a store that fails stops
-/// only itself. A second container has the HTTP adapters and the metrics, which for the default store are in the process's container.
+/// It gives the store a lifetime, loggers, meters, HTTP adapters and parts of the budgets of its own, so a failed store stops only itself.
 /// </remarks>
-internal sealed class OpenReplica : IServiceProvider, IAsyncDisposable
+internal sealed class OpenReplica : IAsyncDisposable
 {
     private readonly ResourceStack _resources = new();
-    private readonly StoreContainer _adapters = new();
     private readonly ApplicationLifetime _lifetime = new(NullLogger<ApplicationLifetime>.Instance);
-    private readonly Dictionary<Type, object?> _own;
     private readonly StoreEnvironment _environment;
     private readonly ServerContext _context;
-    private readonly NamedStoreModule _engine;
+    private readonly RaftModule _engine;
     private readonly StoreHost _store;
     private LiveSettings? _settings;
 
@@ -52,21 +45,9 @@ internal sealed class OpenReplica : IServiceProvider, IAsyncDisposable
             Diagnostics = new Diagnostics(loggers, new StoreMeters(row.Name)),
             SharedBlocks = environment.Blocks,
         };
-        _engine = new NamedStoreModule(_context, environment, host);
+        _engine = new RaftModule(_context, environment.Network, host);
         _store = new StoreHost(_context, environment.Network, _engine);
         Clients = new ReplicaClients(CreateHandler);
-        _own = new()
-        {
-            [typeof(IHostApplicationLifetime)] = _lifetime,
-            [typeof(ILoggerFactory)] = loggers,
-            [typeof(IMeterFactory)] = _context.Diagnostics.Meters,
-            [typeof(LongRunningCalls)] = Clients.Calls,
-            [typeof(ScanSlots)] = Process.GetRequiredService<ScanSlots>().ForStore(),
-            [typeof(ResponseBudget)] = Process.GetRequiredService<ResponseBudget>().ForStore(),
-            [typeof(ServerRestart)] = null,
-            [typeof(IIdentityProviders)] = null,
-            [typeof(IStoreAdministration)] = null,
-        };
     }
 
     public ReplicaClients Clients { get; }
@@ -83,23 +64,17 @@ internal sealed class OpenReplica : IServiceProvider, IAsyncDisposable
 
     private ServerOptions Options => _context.Options;
 
-    public object? GetService(Type serviceType) => _own.TryGetValue(serviceType, out var own) ? own : Process.GetService(serviceType);
-
     /// <summary>Opens the engine and the replica. A new replica fetches its store here.</summary>
     public Task Open(CancellationToken cancellationToken) => OwnThread.Run(() => _store.Open(cancellationToken)).Unwrap();
 
     /// <summary>Starts the services. It returns when the replica votes, has caught up, and has a leader.</summary>
     public async Task Start(CancellationToken cancellationToken)
     {
-        await _store.Compose(_adapters.Registrations, cancellationToken);
+        await Raft!.Member.Registered.WaitAsync(cancellationToken);
         await OwnThread.Run(Build);
-        await _store.StartBackup();
-        DeferStop(_ => _store.StopBackup());
         AdmitGrains(Options.Named!.Id);
         DeferStop(_store.Stop);
         await _store.Start(cancellationToken);
-        DeferStop(_adapters.Stop);
-        await _adapters.Start(cancellationToken);
         _settings = new LiveSettings(Options, _store.Services);
         DeferStop(_ => _settings.Stop());
     }
@@ -108,7 +83,7 @@ internal sealed class OpenReplica : IServiceProvider, IAsyncDisposable
 
     public async Task<string> WhenFailed()
     {
-        var services = new ServiceFailure(() => _store.HostedServices.Concat(_adapters.HostedServices));
+        var services = new ServiceFailure(() => _store.HostedServices);
         return await await Task.WhenAny(_store.WhenFailed(), services.WhenFailed(_lifetime, _context.Diagnostics.Logger));
     }
 
@@ -123,42 +98,38 @@ internal sealed class OpenReplica : IServiceProvider, IAsyncDisposable
         finally
         {
             _lifetime.NotifyStopped();
-            await OwnThread.Run(CloseStorage).Unwrap();
-        }
-    }
 
-    private async Task CloseStorage()
-    {
-        // Gauges read the store, so they are removed before it is closed.
-        await using (_store)
-        {
+            // Gauges read the store, so they are removed before it is closed.
             _context.Diagnostics.Meters.Dispose();
-            await _adapters.DisposeAsync();
+            await OwnThread.Run(() => _store.DisposeAsync().AsTask()).Unwrap();
         }
     }
 
     private void Build()
     {
-        _store.Registrations.AddSingleton(Process.GetRequiredService<LeaderConnection>().ForStore(_lifetime.ApplicationStopped));
-        _store.Build(this);
-        Backup = _store.Services.GetRequiredService<BackupMonitor>();
-
-        var services = _adapters.Registrations;
-        services.AddSingleton(_context.Diagnostics.Loggers).AddSingleton(Clients.Traffic);
-        services.AddSingleton(Process.GetRequiredService<ConnectionLimit>()).AddSingleton(Process.GetRequiredService<IConfiguration>());
+        var services = _store.Registrations;
+        services.AddSingleton<IHostApplicationLifetime>(_lifetime).AddSingleton(_context.Diagnostics.Loggers);
+        services.AddSingleton(Clients.Calls).AddSingleton(Clients.Traffic);
+        services.AddSingleton(Process.GetRequiredService<ScanSlots>().ForStore());
+        services.AddSingleton(Process.GetRequiredService<ResponseBudget>().ForStore());
+        services.AddSingleton(Process.GetRequiredService<LeaderConnection>().ForStore(_lifetime.ApplicationStopped));
+        services.AddSingleton<ClusterMembers>().AddSingleton<IMembers>(
+            provider => new NamedStoreMembers(provider.GetRequiredService<ClusterMembers>(), _environment.Catalog, Options.Named!.Id));
         services.AddGranaryMetrics(_context.Diagnostics.Meters, hasApplication: false);
         HttpComposition.AddTo(services, Options);
-        _adapters.Build(this);
-        _adapters.GetRequiredService<MeterProvider>();
-        _adapters.BeginInstruments();
+
+        _store.Build(Process);
+        _store.Services.GetRequiredService<MeterProvider>();
+        _store.Services.BeginInstruments();
+        Backup = _store.Services.GetRequiredService<BackupMonitor>();
     }
 
     private RequestDelegate CreateHandler()
     {
-        var dispatcher = HttpComposition.CreateDispatcher(_adapters, Options);
+        var dispatcher = HttpComposition.CreateDispatcher(_store.Services, Options);
         return http =>
         {
-            http.RequestServices = _adapters;
+            http.RequestServices = _store.Services;
             return dispatcher.Serve(http);
         };
     }

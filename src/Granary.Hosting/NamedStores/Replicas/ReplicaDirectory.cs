@@ -16,8 +16,8 @@ namespace Granary.Hosting.NamedStores.Replicas;
 /// </remarks>
 internal static class ReplicaDirectory
 {
-    public static string Remedy(ServerOptions options, string store) =>
-        $"rebuild it with `granary store move {store} --from {options.Name} --to {options.Name}`";
+    public static RaftDirectory WithRemedy(RaftDirectory raft, ServerOptions options, string store) =>
+        new(raft.Path) { Remedy = $"rebuild it with `granary store move {store} --from {options.Name} --to {options.Name}`" };
 
     /// <exception cref="Exception">The replica cannot open. The message has the reason.</exception>
     public static async Task Prepare(StoreEnvironment environment, ulong storeId, ulong replicaId, CancellationToken cancellationToken)
@@ -26,7 +26,7 @@ internal static class ReplicaDirectory
         var state = catalog.State;
         var (store, replica) = Find(state);
         var path = environment.Directories.PathOf(storeId);
-        var raft = new RaftDirectory(DataDirectory.RaftIn(path).Path) { Remedy = Remedy(environment.Options, store.Name) };
+        var raft = WithRemedy(DataDirectory.RaftIn(path), environment.Options, store.Name);
         if (replica.Phase == ReplicaPhase.Leaving && !(replica.HasDirectory && Directory.Exists(path)))
         {
             // The store's leader removes it without its help.
@@ -52,7 +52,7 @@ internal static class ReplicaDirectory
         await OwnThread.Run(() => environment.Directories.Adopt(storeId));
         if (!Directory.Exists(path))
         {
-            await catalog.Change(Rebuild, cancellationToken);
+            await catalog.Change(await catalog.Survey(port: 0, cancellationToken), Rebuild, cancellationToken);
             throw new IOException(
                 $"{path} is missing. The replica is rebuilt if two others serve; otherwise restore the directory, or move the replica");
         }

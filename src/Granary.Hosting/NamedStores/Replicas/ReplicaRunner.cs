@@ -3,12 +3,15 @@ using System.Diagnostics.CodeAnalysis;
 using Granary.Backup.Uploading;
 using Granary.Hosting.Data;
 using Granary.Hosting.NamedStores.Routing;
+using Granary.Mvcc.Auth;
 using Granary.Replication;
+using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
 using Granary.Settings;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Hosting.NamedStores.Replicas;
 
@@ -66,6 +69,9 @@ internal sealed partial class ReplicaRunner : IReplicaHost
 
     /// <summary>Null unless the replica is open.</summary>
     public TimeSpan? BackupLag => _isServing ? _open?.Backup?.Lag : null;
+
+    /// <summary>Whether a client's call could succeed now.</summary>
+    public bool HasLeader => Storage is { Leadership.IsLeaderAlive: true } && _open?.Raft is { IsLagging: false };
 
     public long? SizeBytes
     {
@@ -129,6 +135,7 @@ internal sealed partial class ReplicaRunner : IReplicaHost
 
         // Without a quorum, a replica has its data open but does not serve.
         var state = _open?.Storage?.Replica.State;
+        var raft = _open?.Raft;
         return new ReplicaReport
         {
             Id = ReplicaId,
@@ -136,8 +143,14 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             IsLeader = storage is { Log.IsLeading: true },
             Revision = state?.Revision ?? 0,
             SizeBytes = SizeBytes ?? 0,
-            Error = _error,
+
+            // An attempt that fetches the store has got past the previous one's error.
+            Error = _open is { ReceivedBytes: > 0 } ? "" : _error,
             ReceivedBytes = _open?.ReceivedBytes ?? 0,
+            HasRecentLeader = raft is { HasRecentLeader: true },
+            IsLagging = raft is { IsLagging: true },
+            IsCutOff = raft is { IsCutOff: true },
+            LacksDiskSpace = _environment.Server.Disk.Capacity() != DiskCapacity.Writes || storage?.Log.NoSpaceReason is not null,
             Alarms = { state?.Alarms.Select(static alarm => alarm.Alarm.ToString().ToUpperInvariant()).Distinct() ?? [] },
         };
     }
@@ -194,6 +207,7 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             _open = open;
             await OpenInTurn(open, cancellationToken);
             await open.Start(cancellationToken);
+            await BumpRevision(open.Storage!).WaitAsync(cancellationToken);
             _error = "";
             _isServing = true;
             _firstAttempt.TrySetResult();
@@ -206,6 +220,12 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             _open = null;
         }
     }
+
+    // It comes before the first client, and is repeated after a crash until it is in the log.
+    private Task BumpRevision(ServerStorage storage) =>
+        _row is { IsForced: true, RecoveryRevision: > 0 and var revision } && storage.Replica.State.CompactedRevision < revision
+            ? storage.Log.Administer(new RevisionBumpRecord(revision), Caller.Server)
+            : Task.CompletedTask;
 
     private async Task OpenInTurn(OpenReplica open, CancellationToken cancellationToken)
     {

@@ -1,5 +1,6 @@
 using System.IO.Pipelines;
 using System.Net;
+using Granary.Api.Calls;
 using Granary.Hosting.Listening;
 using Granary.Mvcc;
 using Granary.Replication.Raft.Wire;
@@ -19,13 +20,23 @@ internal sealed class RelayedConnection : ConnectionContext
     // It is never disposed of, because Kestrel and the relay end in either order.
     private readonly CancellationTokenSource _closed = new();
 
-    private RelayedConnection(RelayedClient client)
+    private RelayedConnection(ulong relay, RelayedClient client)
     {
+        Relay = relay;
         Transport = new Duplex(_requests.Reader, _responses.Writer);
         RemoteEndPoint = IPEndPoint.TryParse(client.Address, out var address) ? address : null;
         ConnectionClosed = _closed.Token;
         Features.Set(client);
+        Features.Set(Calls);
     }
+
+    /// <summary>The member that relays it.</summary>
+    public ulong Relay { get; }
+
+    public LongRunningCalls Calls { get; } = new();
+
+    /// <summary>Whether that member has asked to close it.</summary>
+    public bool IsClosing { get; set; }
 
     public override string ConnectionId { get; set; } = $"relayed-{RandomId.New():x}";
 
@@ -35,9 +46,10 @@ internal sealed class RelayedConnection : ConnectionContext
 
     public override IDuplexPipe Transport { get; set; }
 
-    public static async Task Serve(RelayedClient client, IDuplexPipe peer, QueuedListener listener, CancellationToken cancellationToken)
+    public static async Task Serve(
+        ulong relay, RelayedClient client, IDuplexPipe peer, QueuedListener listener, CancellationToken cancellationToken)
     {
-        var connection = new RelayedConnection(client);
+        var connection = new RelayedConnection(relay, client);
         await listener.Offer(connection);
         await connection.Pump(peer, cancellationToken);
     }

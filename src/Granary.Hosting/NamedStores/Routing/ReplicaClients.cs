@@ -3,6 +3,7 @@ using Granary.Api.Calls;
 using Granary.Hosting.Listening;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace Granary.Hosting.NamedStores.Routing;
 
@@ -11,7 +12,8 @@ namespace Granary.Hosting.NamedStores.Routing;
 [SuppressMessage("Design", "CA1001", Justification = "The sources have no timers, and calls may outlast the replica.")]
 internal sealed class ReplicaClients(Func<RequestDelegate> createHandler)
 {
-    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(3);
+    /// <summary>How long the calls in flight may continue.</summary>
+    public static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(3);
 
     private readonly Lazy<StoreRoute> _route = new(() => new StoreRoute(createHandler()));
     private readonly Lock _gate = new();
@@ -44,7 +46,11 @@ internal sealed class ReplicaClients(Func<RequestDelegate> createHandler)
         {
             connection.Features.Set(_route.Value);
             await Traffic.Serve(connection, next);
-            await LingeringClose.Wait(connection, Calls);
+
+            // A relay may still be forwarding an HTTP/2 client's frames. If that fails, it drops the last responses.
+            var isRelayEnding = connection is RelayedConnection relayed && (relayed.IsClosing || !IsOpen)
+                && connection.Features.Get<ITlsApplicationProtocolFeature>() is not null;
+            await (isRelayEnding ? LingeringClose.Wait(connection) : LingeringClose.Wait(connection, Calls));
             return true;
         }
         finally
@@ -64,13 +70,31 @@ internal sealed class ReplicaClients(Func<RequestDelegate> createHandler)
         lock (_gate)
         {
             var open = _connections.ToList();
-            return _closing ??= Task.Run(() => Close(open));
+            return _closing ??= Task.Run(() => Close(Calls, open));
         }
     }
 
-    private async Task Close(List<KeyValuePair<ConnectionContext, Task>> open)
+    /// <summary>Starts to close one member's relayed connections in the same way.</summary>
+    public void CloseRelayedBy(ulong relay)
     {
-        await Calls.EndAll();
+        lock (_gate)
+        {
+            foreach (var open in _connections)
+            {
+                if (open.Key is RelayedConnection { IsClosing: false } relayed && relayed.Relay == relay)
+                {
+                    relayed.IsClosing = true;
+
+                    // Not awaited: the relay waits for the connection's end.
+                    _ = Task.Run(() => Close(relayed.Calls, [open]));
+                }
+            }
+        }
+    }
+
+    private static async Task Close(LongRunningCalls calls, List<KeyValuePair<ConnectionContext, Task>> open)
+    {
+        await calls.EndAll();
         open.ForEach(static one => one.Key.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose());
         await Task.WhenAll(open.Select(static one => one.Value)).WaitAsync(CloseTimeout)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

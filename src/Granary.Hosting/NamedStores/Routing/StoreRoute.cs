@@ -20,4 +20,18 @@ internal sealed record StoreRoute(RequestDelegate Serve)
         CallStatus.Write(http, code, $"granary: {reason}");
         return Task.CompletedTask;
     });
+
+    /// <summary>Refuses a request for another store than its connection has. After status 421, a browser opens another.</summary>
+    public static Task RefuseMisdirected(HttpContext http)
+    {
+        const string Reason = "granary: the request's host names another store than its connection has selected. " +
+            "A proxy must send that host as the TLS server name, and must not share connections between stores";
+        if (!CallStatus.IsGrpc(http))
+        {
+            return PlainText.Write(http, StatusCodes.Status421MisdirectedRequest, Reason + "\n");
+        }
+
+        CallStatus.Write(http, StatusCode.FailedPrecondition, Reason);
+        return Task.CompletedTask;
+    }
 }

@@ -1,14 +1,12 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
-using Granary.Backup.Histories;
-using Granary.Hosting.GrpcTransport;
+using Granary.Api.Audit;
 using Granary.Hosting.Listening;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
 using Granary.Security.Tls;
-using Granary.Settings;
 using Grpc.Core;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -18,8 +16,8 @@ namespace Granary.Hosting.NamedStores.Routing;
 
 /// <summary>Chooses each connection's store: by its port, else by its TLS server name, else the default store.</summary>
 /// <remarks>
-/// A connection that asks for a named store never reaches another one. If this member has no open replica, it relays the decrypted bytes to
-/// a member that has, over the peer port. That member does not relay them again.
+/// A connection or a request that names a store never reaches another one. If this member has no open replica, it relays the decrypted
+/// bytes to a member that has, over the peer port. That member does not relay them again.
 /// </remarks>
 /// <param name="clientsOf">Returns a store's local replica if it is open.</param>
 internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, ReplicaClients?> clientsOf) : IConnectionRouter
@@ -28,12 +26,16 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(50);
 
-    private readonly ConcurrentDictionary<ConnectionContext, Routed> _routed = new();
+    private readonly ConcurrentDictionary<ConnectionContext, RelayedClient> _routed = new();
     private readonly Dictionary<ulong, int> _counts = [];
+    private readonly ClientDenials _denials =
+        new(environment.Services.GetService<AuditLog>(), environment.Server.Diagnostics.Loggers.CreateLogger<StoreRouter>());
+
+    private volatile StoreHostNames _names = new(environment.Options.Stores.UrlPatterns, new ClusterState());
     private volatile bool _isClosed;
     private long _reviewedSequence;
 
-    public int RelayedCount => _routed.Count(static one => one.Value.RelayHost != 0);
+    public ClientRelays Relays { get; } = new(environment);
 
     private StoreCatalog Catalog => environment.Catalog;
 
@@ -51,38 +53,45 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
             return Route(connection, next, store => store.Port == port.Number, "on this port");
         }
 
-        return StoreNamedBy(ServerNameOf(connection.Features)) is { } name
-            ? Route(connection, next, store => store.Name == name, CatalogErrors.Quoted(name))
-            : next(connection);
+        if (_names.StoreIn(ServerNameOf(connection.Features)).ToString().ToLowerInvariant() is not { Length: > 0 } name)
+        {
+            return next(connection);
+        }
+
+        // Also if there is no such store, so that its requests get that error.
+        connection.Features.Set(new SelectedStore(name, IsByPort: false));
+        return Route(connection, next, store => store.Name == name, CatalogErrors.Quoted(name));
     }
 
     /// <summary>Passes a request to its connection's store.</summary>
-    public Task Serve(HttpContext http, RequestDelegate serveDefault)
-    {
-        if (IsMisdirected(http))
-        {
-            http.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
-            return Task.CompletedTask;
-        }
-
-        return (http.Features.Get<StoreRoute>()?.Serve ?? serveDefault)(http);
-    }
+    public Task Serve(HttpContext http, RequestDelegate serveDefault) =>
+        IsMisdirected(http) ? StoreRoute.RefuseMisdirected(http) : (http.Features.Get<StoreRoute>()?.Serve ?? serveDefault)(http);
 
     public bool Serves(ulong storeId) => !_isClosed && LocalClients(Catalog.State.FindStore(storeId)) is not null;
 
-    /// <summary>Admits no further connections, because the server is stopping.</summary>
-    public void Close() => _isClosed = true;
+    /// <summary>Admits no further connections, and closes the relayed ones, because the server is stopping.</summary>
+    public Task Close()
+    {
+        _isClosed = true;
+        return Relays.Close();
+    }
 
-    /// <summary>Cuts the connections that are no longer allowed, and those that are relayed to a member that has fallen silent.</summary>
+    /// <summary>Adopts a state of the catalog, and cuts the connections that it does not allow.</summary>
     public void Review(ClusterState state)
     {
-        var stores = state.Sequence == _reviewedSequence ? null : state.LiveStores().ToDictionary(static store => store.Id);
-        _reviewedSequence = state.Sequence;
-        foreach (var (connection, routed) in _routed)
+        if (state.Sequence == _reviewedSequence)
         {
-            var isRevoked = stores?.GetValueOrDefault(routed.Client.StoreId) is { } store && !Admits(store, routed.Client);
-            if (isRevoked || (routed.RelayHost != 0 && !Catalog.IsReachedBy(routed.RelayHost)))
+            return;
+        }
+
+        _reviewedSequence = state.Sequence;
+        _names = new StoreHostNames(environment.Options.Stores.UrlPatterns, state);
+        var stores = state.LiveStores().ToDictionary(static store => store.Id);
+        foreach (var (connection, client) in _routed)
+        {
+            if (stores.GetValueOrDefault(client.StoreId) is { } store && !Admits(store, client))
             {
+                _denials.Report(store, client);
                 connection.Abort();
             }
         }
@@ -92,9 +101,9 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         store.AllowedClients.Count == 0 || store.AllowedClients.Contains(StoreRowSettings.AnyClient)
         || (client.HasCommonName && store.AllowedClients.Contains(client.CommonName));
 
-    private static async Task Refuse(ConnectionContext connection, ConnectionDelegate next, StatusCode code, string reason)
+    private static async Task Refuse(ConnectionContext connection, ConnectionDelegate next, StoreRoute refusing)
     {
-        connection.Features.Set(StoreRoute.Refusing(code, reason));
+        connection.Features.Set(refusing);
         await next(connection);
         await LingeringClose.Wait(connection);
     }
@@ -104,34 +113,31 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         ? connection.Get<RelayedClient>()?.ServerName ?? connection.Get<ITlsHandshakeFeature>()?.HostName ?? ""
         : "";
 
-    // A browser uses one HTTP/2 connection for all names that its certificate covers. After status 421, it opens another.
-    private bool IsMisdirected(HttpContext http) =>
-        !CallStatus.IsGrpc(http) && HttpProtocol.IsHttp2(http.Request.Protocol)
-        && ServerNameOf(http.Features) is { Length: > 0 } name && StoreNamedBy(name) != StoreNamedBy(http.Request.Host.Host);
-
-    // The other members' patterns count too, so that a member with a forgotten flag does not send a tenant to the default store.
-    private string? StoreNamedBy(string serverName)
+    // A proxy may send no server name, or reuse one store's connection for another.
+    private bool IsMisdirected(HttpContext http)
     {
-        if (serverName.Length == 0)
+        var names = _names;
+        if (!names.HasPatterns || http.Features.Get<ListenerFeature>() is { Purpose: ListenerPurpose.Monitoring })
         {
-            return null;
+            return false;
         }
 
-        var ofMembers = environment.HasCatalog ? Catalog.State.Members.SelectMany(static row => row.Hosting?.UrlPatterns ?? []) : [];
-        return environment.Options.Stores.UrlPatterns.Concat(ofMembers)
-            .Select(pattern => StoreHostingOptions.StoreIn(pattern, serverName)).OfType<string>().MinBy(static name => name.Length);
+        var headers = http.Request.Headers;
+        var isBrowser = HttpProtocol.IsHttp2(http.Request.Protocol) && headers.ContainsKey("sec-fetch-site");
+        return names.IsMisdirected(headers.Host.ToString(), http.Features.Get<SelectedStore>(), isBrowser);
     }
 
     private async Task Route(ConnectionContext connection, ConnectionDelegate next, Func<StoreRow, bool> isWanted, string description)
     {
         if (!environment.HasCatalog || Catalog.State.LiveStores().FirstOrDefault(isWanted) is not { } store)
         {
-            await Refuse(connection, next, StatusCode.NotFound, $"there is no store {description}");
+            await Refuse(connection, next, StoreRoute.Refusing(StatusCode.NotFound, $"there is no store {description}"));
             return;
         }
 
         // It is registered before it is checked, so that a review cannot miss it.
-        var routed = _routed[connection] = new Routed(connection.Features.Get<RelayedClient>() ?? Describe(connection, store.Id));
+        var client = _routed[connection] = connection.Features.Get<RelayedClient>() ?? Describe(connection, store.Id);
+        connection.Features.Set(new SelectedStore(store.Name, IsByPort: client.ServerName.Length == 0));
         try
         {
             if (Count(store.Id, 1) > Math.Max(1, environment.Options.MaxConnections / 2))
@@ -139,16 +145,15 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
                 return;
             }
 
-            if (!Admits(Catalog.State.FindStore(store.Id) ?? store, routed.Client))
+            if (!Admits(Catalog.State.FindStore(store.Id) ?? store, client))
             {
-                var client = routed.Client.HasCommonName ? CatalogErrors.Quoted(routed.Client.CommonName) : "without a certificate";
-                await Refuse(connection, next, StatusCode.PermissionDenied, $"the store {store.Name} does not allow the client {client}");
+                await Refuse(connection, next, _denials.Deny(store, client));
                 return;
             }
 
             // An unavailable store closes the connection without a response, so that the client tries its next endpoint.
             var start = Stopwatch.GetTimestamp();
-            while (!_isClosed && !await TryServe(connection, next, routed) && Stopwatch.GetElapsedTime(start) < MaxWait)
+            while (!_isClosed && !await TryServe(connection, next, client) && Stopwatch.GetElapsedTime(start) < MaxWait)
             {
                 await Task.Delay(RetryInterval);
             }
@@ -160,35 +165,15 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         }
     }
 
-    private async Task<bool> TryServe(ConnectionContext connection, ConnectionDelegate next, Routed routed)
+    private async Task<bool> TryServe(ConnectionContext connection, ConnectionDelegate next, RelayedClient client)
     {
-        var store = Catalog.State.FindStore(routed.Client.StoreId);
+        var store = Catalog.State.FindStore(client.StoreId);
         if (LocalClients(store) is { } local && await local.TryServe(connection, next))
         {
             return true;
         }
 
-        if (store is not { IsReady: true } || connection is RelayedConnection)
-        {
-            return false;
-        }
-
-        // A connection to a replica that stays survives the move, and one to the leader saves a hop.
-        var hosts = store.Replicas.Where(replica => replica.ServesClients() && Catalog.IsReachedBy(replica.Host))
-            .OrderBy(replica => (replica.Phase != ReplicaPhase.Serving, replica.Host != store.LeaderHost));
-        foreach (var host in hosts.Select(static replica => replica.Host))
-        {
-            using var peer = await Catalog.Relay(host, routed.Client, connection.ConnectionClosed);
-            if (peer is not null)
-            {
-                routed.RelayHost = host;
-                var stopping = connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().ConnectionClosedRequested;
-                await ByteRelay.Run(connection.Transport, peer, stopping);
-                return true;
-            }
-        }
-
-        return false;
+        return store is { IsReady: true } && connection is not RelayedConnection && await Relays.TryRelay(connection, client, store);
     }
 
     private ReplicaClients? LocalClients(StoreRow? store) =>
@@ -227,13 +212,5 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
 
             return count;
         }
-    }
-
-    private sealed class Routed(RelayedClient client)
-    {
-        public RelayedClient Client => client;
-
-        /// <summary>The member to which the connection is relayed; 0 for none.</summary>
-        public ulong RelayHost { get; set; }
     }
 }

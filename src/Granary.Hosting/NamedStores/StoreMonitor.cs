@@ -1,0 +1,108 @@
+using Granary.Mvcc.Errors;
+using Granary.Protos.Admin;
+using Granary.Replication;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Stores;
+using Granary.Replication.Roles;
+
+namespace Granary.Hosting.NamedStores;
+
+/// <summary>Assesses all stores regularly, for this member's metrics. On the default store's leader, it also starts the repairs.</summary>
+internal sealed partial class StoreMonitor(StoreEnvironment environment, ILogger logger)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+
+    // After a change of the catalog, and on the leader while a repair may become possible.
+    private static readonly TimeSpan ShortInterval = TimeSpan.FromSeconds(0.9);
+
+    private readonly LastSeen _assessed = new();
+    private readonly MessageThrottle _failures = new(TimeProvider.System, TimeSpan.FromMinutes(1));
+    private volatile StoreHealth[] _stores = [];
+    private Dictionary<ulong, string?> _logged = [];
+    private long _assessedSequence;
+
+    /// <summary>The live stores at the last survey.</summary>
+    public IReadOnlyList<StoreHealth> Stores => _stores;
+
+    public Task Running { get; private set; } = Task.CompletedTask;
+
+    private StoreCatalog Catalog => environment.Catalog;
+
+    /// <summary>Returns whether the caller should call again soon.</summary>
+    public bool StartIfDue(CancellationToken stopping)
+    {
+        var state = Catalog.State;
+        var hasWork = !Running.IsCompleted || _stores.Length > 0 || state.LiveStores().Any();
+        var isUrgent = state.Sequence != _assessedSequence || (Catalog.IsLeader && _stores.Any(IsUnsettled));
+        if (hasWork && Running.IsCompleted && !_assessed.IsWithin(isUrgent ? ShortInterval : Interval))
+        {
+            _assessedSequence = state.Sequence;
+            _assessed.Mark();
+            Running = Task.Run(() => Run(stopping), CancellationToken.None);
+        }
+
+        return hasWork;
+    }
+
+    private static bool IsUnsettled(StoreHealth health) =>
+        health.Condition.Reason is not (StoreCondition.Types.Reason.None or StoreCondition.Types.Reason.MissingReplicas);
+
+    private async Task Run(CancellationToken stopping)
+    {
+        try
+        {
+            var observed = await Catalog.Survey(port: 0, stopping);
+            _stores = [.. StoreHealth.Assess(Catalog.State, observed).Values];
+            if (Catalog.IsLeader)
+            {
+                await Repair(observed, stopping);
+            }
+        }
+        catch (Exception exception)
+        {
+            if (!stopping.IsCancellationRequested && _failures.TryPass())
+            {
+                Log.Failed(logger, exception is EngineUnavailableException or EtcdException ? null : exception, exception.Message);
+            }
+        }
+    }
+
+    private async Task Repair(MemberObservations observed, CancellationToken stopping)
+    {
+        if (_stores.Any(static health => health.Repair is { Moves.Count: > 0 }))
+        {
+            // It decides again on the current catalog, and logs before the commit, whose outcome may stay unknown.
+            await Catalog.Change(observed, edit => LogDecisions(edit.Repair()), stopping);
+        }
+        else
+        {
+            LogDecisions(_stores);
+        }
+    }
+
+    private void LogDecisions(ICollection<StoreHealth> stores)
+    {
+        var decisions = new Dictionary<ulong, string?>();
+        foreach (var (store, state, condition, repair) in stores)
+        {
+            var needsOperator = state == StoreStatus.Types.State.Unavailable && condition.Blocked;
+            var decision = decisions[store.Id] = needsOperator ? condition.NextStep : repair?.Text;
+            if (decision is not null && decision != _logged.GetValueOrDefault(store.Id))
+            {
+                Log.Decided(logger, needsOperator ? LogLevel.Warning : LogLevel.Information, store.Name, condition.Detail, decision);
+            }
+        }
+
+        _logged = decisions;
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(EventId = 1, Message = "store {Store}: {Condition}; {Decision}")]
+        public static partial void Decided(ILogger logger, LogLevel level, string store, string condition, string decision);
+
+        [LoggerMessage(2, LogLevel.Warning, "Cannot check or repair the named stores; retrying: {Reason}")]
+        public static partial void Failed(ILogger logger, Exception? exception, string reason);
+    }
+}

@@ -1,0 +1,57 @@
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Stores;
+
+/// <summary>What one member has observed of all members and their replicas at one moment.</summary>
+internal sealed class MemberObservations
+{
+    private readonly IReadOnlyDictionary<ulong, HostReport> _hosts;
+    private readonly ILookup<ulong, ReplicaReport> _replicas;
+
+    /// <param name="hosts">By member. One that does not respond has no report.</param>
+    public MemberObservations(IReadOnlyDictionary<ulong, HostReport> hosts)
+    {
+        _hosts = hosts;
+        _replicas = hosts.Values.SelectMany(static host => host.Replicas).ToLookup(static replica => replica.Id);
+    }
+
+    /// <summary>For how long members have not reported.</summary>
+    public IReadOnlyDictionary<ulong, TimeSpan> Downtimes { get; init; } = new Dictionary<ulong, TimeSpan>();
+
+    /// <summary>Knows only which members respond to the leader. No replica is known to be open, or to have failed.</summary>
+    public static MemberObservations OfLeader(StateResult current) =>
+        new(current.Active.ToDictionary(static id => id, static _ => new HostReport()));
+
+    public bool IsUp(ulong member) => _hosts.ContainsKey(member);
+
+    public HostReport? ReportOf(ulong member) => _hosts.GetValueOrDefault(member);
+
+    public ReplicaReport? ReportOf(ReplicaRow replica) => _replicas[replica.Id].FirstOrDefault();
+
+    /// <summary>Whether a replica can vote, or is about to. One that has its data open again keeps its error until it serves.</summary>
+    public bool IsRunning(ReplicaRow replica) => IsUp(replica.Host) && ReportOf(replica) is not { Error.Length: > 0, Revision: 0 };
+
+    public bool IsServing(ReplicaRow replica) => ReportOf(replica) is { IsOpen: true, IsLagging: false };
+
+    public bool HaveQuorum(IEnumerable<ReplicaRow> replicas) => replicas.Sum(replica => IsRunning(replica) ? 1 : -1) > 0;
+
+    /// <summary>Whether a plan may rely on a replica: it serves, or nothing is known that keeps it from joining.</summary>
+    public bool IsReliable(ReplicaRow replica) => ReportOf(replica) switch
+    {
+        null => IsUp(replica.Host),
+        var report when replica.Phase == ReplicaPhase.Joining => report is { Error.Length: 0, IsCutOff: false, LacksDiskSpace: false },
+        _ => IsServing(replica),
+    };
+
+    /// <summary>Whether a store could continue with only these replicas.</summary>
+    public bool Suffice(IEnumerable<ReplicaRow> replicas) => replicas.Sum(replica => IsReliable(replica) ? 1 : -1) > 0;
+
+    /// <summary>Whether a store can commit. If it has a leader, it may owe that to a replica that is joining or leaving.</summary>
+    public bool HasQuorum(StoreRow store) => HaveQuorum(store.Voters())
+        || (LeaderOf(store) is not null && HaveQuorum(store.Replicas.Where(replica => replica.ServesClients() || IsServing(replica))));
+
+    /// <summary>A deposed leader may not have noticed its successor, which has the later revision.</summary>
+    public ReplicaRow? LeaderOf(StoreRow store) =>
+        store.Replicas.Where(replica => ReportOf(replica) is { IsLeader: true }).MaxBy(replica => ReportOf(replica)!.Revision);
+}
