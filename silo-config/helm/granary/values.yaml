@@ -186,6 +186,8 @@ priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []
+# The pod's field that has its --zone, by which named stores are spread; empty for none. Kubernetes 1.35 copies this label from the node.
+zoneFrom: metadata.labels['topology.kubernetes.io/zone']
 # Whether members run on different nodes: preferred, required or none. affinity.podAntiAffinity replaces it.
 podAntiAffinity: preferred
 affinity: {}

@@ -69,6 +69,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
             replicas: 1
             tls: {client: {existingSecret: server, clientCertAuth: true}}
             auth: {enabled: true, existingSecret: root, clientCertSecret: job}
+            podLabels: {topology.kubernetes.io/zone: west}
 
             """;
         const string Declared = Values + "stores: {team-a: {port: 12379, allowClients: [tenant], rootPassword: {existingSecret: team}}}";
@@ -96,6 +97,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await release.Apply(Values);
         await release.Apply(Declared, "stores.team-a.quotaBackendBytes=50M");
         Assert.Equal("blue", await release.Etcdctl([.. tenant, "--user=root:own", "get", "color", "--print-value-only"]));
+        Assert.Contains("the loss of zone west", release.Kubelet.Jobs[^1].Log, StringComparison.Ordinal);
         Assert.Contains("50 MB", release.Kubelet.Jobs[^1].Log, StringComparison.Ordinal);
         Assert.Single(release.Kubelet.Pods);
 

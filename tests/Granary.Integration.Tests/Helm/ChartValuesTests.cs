@@ -16,6 +16,7 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("backup: {url: 's3://bucket/prefix', s3: {region: eu-west-1, existingSecret: s3}}\nserviceMonitor: {enabled: true}")]
     [InlineData("oidc: null")]
     [InlineData("stores: null")]
+    [InlineData("zoneFrom: null")]
     [InlineData("stores: {a: {port: 12379, replicas: 5}, '1': {port: 12380}}\nreadReplicas: {count: 2, hostStores: true}")]
     [InlineData("tls: {client: {existingSecret: a}}\nauth: {enabled: true, existingSecret: b}\n"
         + "oidc: {kubernetes: {enabled: true, url: rke}}")]
@@ -55,6 +56,8 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("postgres: {existingSecret: db}", "postgres.existingSecret needs engine=postgres")]
     [InlineData("engine: postgres\npostgres: {existingSecret: db}\nreadReplicas: {count: 1}", "raise replicas instead")]
     [InlineData("engine: postgres\npostgres: {existingSecret: db}\nstores: {a: {port: 12379}}", "stores needs engine=raft")]
+    [InlineData("stores: {a: {port: 12379, clientsFrom: [{podSelector: {}}]}}\nextraArgs: ['--advertise-store-urls=https://{store}.test']",
+        "clientsFrom covers only its port")]
     [InlineData("stores: {a: {port: 12379}, b: {port: 12379}}", "12379 is the port of a")]
     [InlineData("stores: {a: {port: 12379, replicas: 5}}\nreadReplicas: {count: 2}", "exceeds the number of members")]
     [InlineData("stores: {a: {port: 12379}}\nauth: {enabled: true, existingSecret: root}", "would be open to all clients")]

@@ -57,6 +57,8 @@ internal sealed partial record Container(string User, string Group, string[] Com
         {
             ("fieldRef", { } field) when $"{field["fieldPath"]}" == "metadata.name" => $"{metadata["name"]}",
             ("fieldRef", { } field) when $"{field["fieldPath"]}" == "status.podIP" => address,
+            ("fieldRef", { } field) when $"{field["fieldPath"]}".Split('\'') is ["metadata.labels[", var label, "]"] =>
+                $"{metadata["labels"]?[label]}",
             ("configMapKeyRef", { } key) => (string?)(await Data("configmaps", key["name"]))[$"{key["key"]}"]
                 ?? ((bool?)key["optional"] is true ? null : throw new InvalidOperationException($"{key.ToJsonString()} is missing.")),
             ("secretKeyRef", { } key) => Decode((await Data("secrets", key["name"]))[$"{key["key"]}"]),

@@ -47,6 +47,11 @@ spec:
           valueFrom: { configMapKeyRef: { name: {{ $name }}-cluster, key: initialCluster } }
         - name: ETCD_INITIAL_CLUSTER_STATE
           valueFrom: { configMapKeyRef: { name: {{ $name }}-cluster, key: fixedClusterState, optional: true } }
+        {{- if and .Values.zoneFrom (not (has "zone" (include "granary.extraFlags" . | fromJsonArray))) }}
+        # Empty if the pod lacks the field. An image without zones would refuse the flag, but ignores the variable.
+        - name: GRANARY_ZONE
+          valueFrom: { fieldRef: { fieldPath: {{ quote .Values.zoneFrom }} } }
+        {{- end }}
         {{- else }}
         - name: GRANARY_POSTGRES
           valueFrom: { secretKeyRef: { name: {{ quote .Values.postgres.existingSecret }}, key: {{ quote .Values.postgres.secretKey }} } }

@@ -14,6 +14,7 @@
 {{- define "granary.checkStores" -}}
 {{- $readHosts := include "granary.readHosts" . | int -}}
 {{- $verifiesClients := .Values.tls.client.clientCertAuth -}}
+{{- $selectsByName := has "advertise-store-urls" (include "granary.extraFlags" . | fromJsonArray) -}}
 {{- $owners := dict "2379" "the default store" "2380" "the peers" "2381" "the metrics" -}}
 {{- range $name, $store := .Values.stores -}}
   {{- $port := int .port | toString -}}
@@ -29,6 +30,8 @@
     {{- fail (printf "stores.%s would be open to all clients: set its rootPassword or allowClients, which may be [\"*\"]" $name) -}}
   {{- else if and (without (.allowClients | default list) "*") (not $verifiesClients) -}}
     {{- fail (printf "stores.%s.allowClients needs tls.client.clientCertAuth" $name) -}}
+  {{- else if and $selectsByName .clientsFrom (not .rootPassword) (has "*" (.allowClients | default (list "*"))) -}}
+    {{- fail (printf "stores.%s.clientsFrom covers only its port, but --advertise-store-urls also serves it on 2379: set its rootPassword or allowClients" $name) -}}
   {{- else if and $verifiesClients (not $.Values.auth.clientCertSecret) -}}
     {{- fail "stores with tls.client.clientCertAuth needs auth.clientCertSecret, a client certificate for the Jobs that create them" -}}
   {{- end -}}
