@@ -7,7 +7,8 @@ namespace Granary.Nemesis.Tests;
 /// <summary>What the seeds draw.</summary>
 public sealed class ScenarioTests
 {
-    private static readonly Fault[] Moves = [Fault.ReplicaMoved, Fault.MemberDrained, Fault.StoresRebalanced];
+    private static readonly Fault[] OfStores =
+        [Fault.ReplicaMoved, Fault.MemberDrained, Fault.StoresRebalanced, Fault.ZoneLost, Fault.MemberLost, Fault.VolumeUnmounted];
 
     [Fact]
     public void A_seed_determines_its_scenario()
@@ -20,15 +21,15 @@ public sealed class ScenarioTests
     public void A_thousand_seeds_draw_every_fault_and_every_feature()
     {
         var scenarios = Enumerable.Range(0, 1000).Select(Swarm.Draw).ToList();
-        Assert.All(Enum.GetValues<Fault>().Except(Moves), fault => Assert.Contains(scenarios, scenario => scenario.Has(fault)));
+        Assert.All(Enum.GetValues<Fault>().Except(OfStores), fault => Assert.Contains(scenarios, scenario => scenario.Has(fault)));
         Assert.All(Enum.GetValues<Feature>(), feature => Assert.Contains(scenarios, scenario => scenario.Has(feature)));
     }
 
     [Fact]
-    public void Named_stores_always_get_a_spare_host_and_every_kind_of_move_and_can_get_every_fault_of_Raft()
+    public void Named_stores_always_get_a_spare_host_and_all_their_own_faults_and_can_get_every_fault_of_Raft()
     {
         var scenarios = Enumerable.Range(0, 1000).Select(Swarm.DrawWithStores).ToList();
-        Assert.All(scenarios, static one => Assert.True(one.FullVoters + one.ReadReplicas > 3 && Moves.All(one.Has), $"{one}"));
+        Assert.All(scenarios, static one => Assert.True(one.FullVoters + one.ReadReplicas > 3 && OfStores.All(one.Has), $"{one}"));
         var ofRaft = Enumerable.Range(0, 1000).Select(Swarm.Draw).Where(static one => one.Engine == Engine.Raft).ToList();
         var faults = Enum.GetValues<Fault>().Where(fault => ofRaft.Exists(one => one.Has(fault)));
         Assert.All(faults, fault => Assert.Contains(scenarios, one => one.Has(fault)));

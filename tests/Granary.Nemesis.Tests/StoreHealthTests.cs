@@ -27,6 +27,17 @@ public sealed class StoreHealthTests
     }
 
     [Fact]
+    public void Only_a_slow_disk_of_another_member_lets_a_relayed_call_time_out()
+    {
+        var outage = Down("b", 10, 40) with { Kind = OutageKind.CutOff };
+        Assert.True(IsJustified(Timeout, [At(0, "bcd")], outage with { Cause = OutageCause.Disk }));
+        Assert.False(IsJustified(Timeout, [At(0, "bcd")], outage));
+        Assert.False(IsJustified(Timeout, [At(0, "bcd")], outage with { Kind = OutageKind.PeersReset }));
+        Assert.False(IsJustified(Reset, [At(0, "bcd")], outage with { Kind = OutageKind.Paused }));
+        Assert.False(IsJustified(Reset, [At(0, "bcd")], outage with { Cause = OutageCause.Isolation }));
+    }
+
+    [Fact]
     public void A_member_that_has_received_a_replica_relays_until_it_restarts()
     {
         Assert.True(IsJustified(Reset, [At(1, "bcd"), At(2, "abc")], Down("b", 25, 40)));

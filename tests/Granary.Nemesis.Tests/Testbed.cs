@@ -55,7 +55,7 @@ internal sealed class Testbed : IAsyncDisposable
         foreach (var (index, server) in Group.Servers.Index())
         {
             _clientUrls[server] = Settings.Apply(server, index);
-            Stores?.Prepare(server);
+            Stores?.Prepare(server).Flags.Add($"--zone={Stores.ZoneOf(server)}");
             Group.PeerWireOf(server).Delay = _delay;
             _machines[server] = new Machine(server);
             await _machines[server].Install(cancellationToken);

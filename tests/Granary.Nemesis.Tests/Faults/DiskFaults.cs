@@ -23,10 +23,10 @@ internal sealed class DiskFaults(Testbed testbed, OutageRecorder outages, Random
 
     public Task Slow(IReadOnlyList<Server> victims, Func<Task> lasting) => random.Next(3) == 0
         ? DelayFlushes(victims, Tolerable, lasting)
-        : outages.During(OutageKind.CutOff, victims, () => DelayFlushes(victims, Crippling, lasting));
+        : outages.During(OutageKind.CutOff, victims, () => DelayFlushes(victims, Crippling, lasting), OutageCause.Disk);
 
     public Task Stall(IReadOnlyList<Server> victims, Func<Task> lasting) =>
-        outages.During(OutageKind.CutOff, victims, () => DelayFlushes(victims, TimeSpan.FromDays(1), lasting));
+        outages.During(OutageKind.CutOff, victims, () => DelayFlushes(victims, TimeSpan.FromDays(1), lasting), OutageCause.Disk);
 
     private async Task DelayFlushes(IReadOnlyList<Server> victims, TimeSpan delay, Func<Task> lasting)
     {

@@ -158,4 +158,13 @@ internal enum Fault
 
     /// <summary>The same for the replicas that a rebalance moves.</summary>
     StoresRebalanced,
+
+    /// <summary>SIGKILL for all members of a zone, after a rebalance has spread the stores.</summary>
+    ZoneLost,
+
+    /// <summary>A member with replicas never returns. A new one takes its place only after the cluster has repaired its stores.</summary>
+    MemberLost,
+
+    /// <summary>A member with replicas is started with an empty directory, and then with its own.</summary>
+    VolumeUnmounted,
 }

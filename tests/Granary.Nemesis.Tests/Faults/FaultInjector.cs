@@ -93,10 +93,11 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
         {
             WitnessKilled or WitnessIsolated => [testbed.Witness!],
             FollowerRemoved => testbed.FullVoters,
-            LeadershipMoved => PossibleLeaders,
+            VolumeUnmounted when PossibleLeaders.Intersect(testbed.ReadReplicas).ToList() is [_, ..] readReplicas => readReplicas,
+            LeadershipMoved or MemberLost or VolumeUnmounted => PossibleLeaders,
             _ => testbed.FullMembers,
         };
-        var isForAny = fault is DiskNearlyFull or Defragmented;
+        var isForAny = fault is DiskNearlyFull or Defragmented or MemberLost or VolumeUnmounted;
         return candidates.Where(server => server.IsRunning && !_victims.Contains(server))
             .MinBy(server => (!isForAny && (server == leader) == FaultRules.StrikesFollower(fault), random.Next()));
     }
@@ -186,6 +187,20 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
                 return await new OperatorActions(outages, _focus, journal).Defragment(victim, cancellationToken);
             case ReplicaMoved or MemberDrained or StoresRebalanced:
                 return await Moves!.Interrupt(fault, _focus.Store!, lasting, cancellationToken);
+            case ZoneLost:
+                await Moves!.SpreadOverZones(cancellationToken);
+                var zone = Group.Servers.Where(server => testbed.Stores!.ZoneOf(server) == testbed.Stores.ZoneOf(victim));
+                await _processes.Kill([.. zone], cancellationToken);
+                await lasting();
+                break;
+            case MemberLost:
+                await _processes.Kill([victim], cancellationToken);
+                Directory.Delete(victim.DataDirectory, recursive: true);
+                await Moves!.AwaitEmpty(victim, cancellationToken);
+                break;
+            case VolumeUnmounted:
+                await _processes.StartWithoutVolume(victim, cancellationToken);
+                break;
             default:
                 throw new ArgumentOutOfRangeException(nameof(fault));
         }

@@ -25,7 +25,7 @@ internal static class FaultRules
             ConnectionsReset => hasFollowers || isPostgres,
             LeadershipMoved or FollowerRemoved => scenario.Voters > 1,
             LeaderRemoved => isRaft && scenario.Voters > 1,
-            ReplicaMoved or MemberDrained or StoresRebalanced => scenario.HasStores,
+            ReplicaMoved or MemberDrained or StoresRebalanced or ZoneLost or MemberLost or VolumeUnmounted => scenario.HasStores,
             FollowerNeedsSnapshot => scenario.Has(Feature.ShortLog),
             WitnessKilled or WitnessIsolated => scenario.Has(Feature.Witness),
             LeaderPowerCut or FollowerPowerCut or AllPowerCut => scenario.Has(Feature.PowerCuts),
@@ -41,11 +41,12 @@ internal static class FaultRules
     /// <summary>Whether a fault overlaps with no other: it ends all members, or its repair needs the others.</summary>
     public static bool IsExclusive(Fault fault) => fault is AllKilled or AllKilledAndWiped or AllPowerCut or FollowerRemoved
         or LeaderRemoved or FollowerWiped or ReplicaWiped or LeaderTakenForDead or AllDisksSlow or AllDisksStalled
-        or ReplicaMoved or MemberDrained or StoresRebalanced;
+        or ReplicaMoved or MemberDrained or StoresRebalanced or ZoneLost or MemberLost or VolumeUnmounted;
 
     /// <summary>Whether a fault has no duration of its own.</summary>
     public static bool IsInstant(Fault fault) => fault is AllKilled or AllKilledAndWiped or AllPowerCut or FollowerRemoved or LeaderRemoved
-        or FollowerWiped or ReplicaWiped or LeaderTakenForDead or LeaderPowerCut or FollowerPowerCut or LeadershipMoved or Defragmented;
+        or FollowerWiped or ReplicaWiped or LeaderTakenForDead or LeaderPowerCut or FollowerPowerCut or LeadershipMoved or Defragmented
+        or MemberLost or VolumeUnmounted;
 
     public static bool StrikesFollower(Fault fault) => fault is FollowerKilled or FollowerStopped or FollowerPaused or FollowerUnreachable
         or FollowerRemoved or FollowerWiped or FollowerDiskFull or FollowerIsolated or ReplicaWiped or FollowerFrozen

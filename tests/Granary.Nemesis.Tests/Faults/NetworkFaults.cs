@@ -24,7 +24,7 @@ internal sealed class NetworkFaults(Testbed testbed, OutageRecorder outages, Ran
     public async Task Isolate(Server victim, Func<Task> lasting)
     {
         var heal = Group.Partition(victim, OthersThan(victim));
-        await outages.During(OutageKind.CutOff, [victim], lasting);
+        await outages.During(OutageKind.CutOff, [victim], lasting, OutageCause.Isolation);
         heal();
     }
 

@@ -41,11 +41,11 @@ internal sealed partial class OutageRecorder
     public bool IsDown(Server server) => _downSince.ContainsKey(server);
 
     /// <summary>Records an outage of some members for the duration of a fault.</summary>
-    public async Task During(OutageKind kind, IEnumerable<Server> servers, Func<Task> fault)
+    public async Task During(OutageKind kind, IEnumerable<Server> servers, Func<Task> fault, OutageCause cause = default)
     {
         var start = _journal.Now;
         await fault();
-        servers.ToList().ForEach(server => End(server, kind, start));
+        servers.ToList().ForEach(server => End(server, kind, start, cause));
     }
 
     [GeneratedRegex(@"\bstore ([a-z]+): ")]
@@ -85,5 +85,6 @@ internal sealed partial class OutageRecorder
         bool Says(string words) => line.Contains(words, StringComparison.Ordinal);
     }
 
-    private void End(Server server, OutageKind kind, TimeSpan start) => _ended.Enqueue(new(server.Endpoint, kind, start, _journal.Now));
+    private void End(Server server, OutageKind kind, TimeSpan start, OutageCause cause = default) =>
+        _ended.Enqueue(new(server.Endpoint, kind, start, _journal.Now) { Cause = cause });
 }

@@ -50,6 +50,18 @@ internal sealed class ProcessFaults(Testbed testbed, OutageRecorder outages, Jou
         }
     }
 
+    /// <summary>The member must refuse that start. It stays down, with its own directory back in place.</summary>
+    public async Task StartWithoutVolume(Server victim, CancellationToken cancellationToken)
+    {
+        await Kill([victim], cancellationToken);
+        var volume = victim.DataDirectory + "-unmounted";
+        Directory.Move(victim.DataDirectory, volume);
+        var (_, said) = await victim.StartExpectingRefusal(cancellationToken);
+        journal.Report(said.Contains("If that directory is lost", StringComparison.Ordinal) ? [] : [$"the empty start has said: {said}"]);
+        Directory.Delete(victim.DataDirectory, recursive: true);
+        Directory.Move(volume, victim.DataDirectory);
+    }
+
     public async Task Terminate(Server victim, CancellationToken cancellationToken)
     {
         outages.GoesDown(victim);

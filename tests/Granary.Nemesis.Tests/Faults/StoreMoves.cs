@@ -60,7 +60,23 @@ internal sealed class StoreMoves(Testbed testbed, OutageRecorder outages, Journa
     public async Task Evacuate(Server member, CancellationToken cancellationToken)
     {
         await Request(options => Admin.StoreDrainAsync(new() { Member = member.MemberName }, options), cancellationToken);
-        await Await("the member is drained", list => Replicas(list).All(one => one.Member != member.MemberName), cancellationToken);
+        await AwaitEmpty(member, cancellationToken);
+    }
+
+    public Task AwaitEmpty(Server member, CancellationToken cancellationToken) =>
+        Await("the member has no replicas", list => Replicas(list).All(one => one.Member != member.MemberName), cancellationToken);
+
+    /// <summary>Rebalances until each store is in three zones. A member whose disk was just full may take no replica at first.</summary>
+    public Task SpreadOverZones(CancellationToken cancellationToken)
+    {
+        return Eventually.Holds("each store is in three zones", Rebalance, Bounds.Restart, cancellationToken);
+
+        async Task<bool> Rebalance()
+        {
+            await Request(options => Admin.StoreRebalanceAsync(new(), options), cancellationToken);
+            await Settle(cancellationToken);
+            return _settled.Stores.All(store => HostsOf(store.Name).CountBy(Cluster.ZoneOf).Count() == 3);
+        }
     }
 
     /// <summary>Starts moves, and kills a member that one of them needs. Returns false if there was nothing to move.</summary>

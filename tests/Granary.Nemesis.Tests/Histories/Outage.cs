@@ -6,6 +6,8 @@ internal sealed record Outage(string Member, OutageKind Kind, TimeSpan Start, Ti
     /// <summary>The named store whose snapshot was loaded.</summary>
     public string? Store { get; init; }
 
+    public OutageCause Cause { get; init; }
+
     /// <summary>Whether the member may have had a replica. Otherwise its outage costs no quorum.</summary>
     public bool HasReplica { get; init; } = true;
 
@@ -20,6 +22,18 @@ internal sealed record Outage(string Member, OutageKind Kind, TimeSpan Start, Ti
     }
 
     public bool Overlaps(TimeSpan start, TimeSpan end) => Start <= end && End >= start;
+}
+
+/// <summary>Why a member was cut off, which determines what a relay to it can notice.</summary>
+internal enum OutageCause
+{
+    Other,
+
+    /// <summary>It reached no other member.</summary>
+    Isolation,
+
+    /// <summary>Its disk was too slow, but it still responded to the other members.</summary>
+    Disk,
 }
 
 internal enum OutageKind

@@ -3,7 +3,7 @@ namespace Granary.Nemesis.Tests.Histories;
 /// <summary>Derives a named store's health from the members' outages and from where its replicas were.</summary>
 /// <remarks>
 /// A member that keeps its replica has no more excuses than in the default store. A member without one relays its clients to an unknown
-/// replica, and so shares the outages of all replicas. Those connections stay relayed after it has received a replica, until it restarts.
+/// replica, so the outage of any may close them. They stay relayed after it has received a replica, until it restarts.
 /// </remarks>
 internal sealed class StoreHealth
 {
@@ -48,18 +48,18 @@ internal sealed class StoreHealth
         var affected = outage.HasReplica ? _members : [outage.Member];
         foreach (var member in affected.Where(member => MayRelay(member, outage.Start, outage.End)))
         {
+            // The relay must leave a silent replica for another, and not wait for its return.
+            var isSilent = outage is { Kind: OutageKind.Down or OutageKind.Paused } or { Cause: OutageCause.Isolation };
+            var endsEarly = isSilent && member != outage.Member && !_outages.Exists(other => Coincide(outage, other));
+            yield return new Outage(member, OutageKind.Disconnected, outage.Start, Recovered(endsEarly ? outage.Start : outage.End));
+
+            // Such a replica still has a leader, and is as slow for a relayed client as for its own.
             if (outage.IsOfOneStore)
             {
                 yield return outage with { Member = member };
             }
-            else if (outage.Kind == OutageKind.Down && !_outages.Exists(other => Coincide(outage, other)))
+            else if (outage.Cause == OutageCause.Disk)
             {
-                // The relay must find another replica, and not wait for the restart.
-                yield return new Outage(member, OutageKind.Disconnected, outage.Start, Recovered(outage.Start));
-            }
-            else
-            {
-                yield return new Outage(member, OutageKind.Disconnected, outage.Start, Recovered(outage.End));
                 yield return new Outage(member, OutageKind.Degraded, outage.Start, outage.End);
             }
         }

@@ -29,6 +29,7 @@ internal sealed class MemberSettings(Scenario scenario, string directory)
         flags.Add($"--auth-token={_tokens}");
         flags.Add($"--quota-backend-bytes={(HasTooSmallQuota(index) ? FarTooSmallQuota : scenario.QuotaBytes)}");
         AddIf(scenario.Engine == Engine.Raft, "--engine=raft");
+        AddIf(scenario.HasStores, "--store-repair-delay=8s");
         AddIf(IsWitness(index), "--witness");
         AddIf(scenario.Has(Backup), $"--backup-url={BackupUrl}", "--backup-interval=500ms");
         AddIf(IsOn(ShortLog), scenario.Engine == Engine.Raft ? "--raft-log-bytes=200000" : "--postgres-snapshot-bytes=50000");

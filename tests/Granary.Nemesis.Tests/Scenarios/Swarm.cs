@@ -28,7 +28,7 @@ internal static class Swarm
         return DrawRest(scenario, random);
     }
 
-    /// <summary>Draws three named stores on four to six members, with a move, a drain and a rebalance among the other faults.</summary>
+    /// <summary>Draws three named stores on four to six members, with each of their own faults among the others.</summary>
     public static Scenario DrawWithStores(int seed)
     {
         var random = RandomOf(seed, part: 5);
@@ -41,7 +41,13 @@ internal static class Swarm
         };
         var scenario = DrawRest(cluster, random);
         var plan = scenario.Plan.ToList();
-        plan.Insert(random.Next(plan.Count + 1), Step(Fault.ReplicaMoved));
+        foreach (var fault in (Fault[])[Fault.ReplicaMoved, Fault.MemberLost, Fault.VolumeUnmounted])
+        {
+            plan.Insert(random.Next(plan.Count + 1), Step(fault));
+        }
+
+        // Longer than a request's timeout, so that a store that stops fails calls.
+        plan.Insert(random.Next(plan.Count + 1), [new(Fault.ZoneLost, TimeSpan.FromSeconds(12))]);
 
         // After a drain, a rebalance always has replicas to move.
         plan.InsertRange(random.Next(plan.Count + 1), [Step(Fault.MemberDrained), Step(Fault.StoresRebalanced)]);
