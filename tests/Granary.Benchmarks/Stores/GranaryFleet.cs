@@ -13,6 +13,8 @@ internal sealed class GranaryFleet(StoresOptions options, CancellationToken stop
 
     private readonly StoreCluster _cluster = new(new RaftGroup(Product.Granary, [.. options.Flags, $"--max-stores={options.Stores}"]));
 
+    public StoreCluster Cluster => _cluster;
+
     public override IEnumerable<Server> Servers => _cluster.Group.Servers;
 
     public override Task Start() => _cluster.Found(Machines, Stop);
@@ -21,7 +23,7 @@ internal sealed class GranaryFleet(StoresOptions options, CancellationToken stop
 
     public override Uri EndpointOf(int store, int machine) => new(_cluster.AddressOf(NameOf(store), _cluster.Group.Servers[machine]));
 
-    public override Task AwaitReady() => AwaitReady("all stores are ready", static _ => true);
+    public override Task AwaitReady() => List();
 
     public override async Task<Uri[]> Leaders()
     {
@@ -33,6 +35,9 @@ internal sealed class GranaryFleet(StoresOptions options, CancellationToken stop
         bool HaveSettled(StoreListResponse current) =>
             current.Stores.All(static store => store.Leader == store.PreferredLeader) || Stopwatch.GetElapsedTime(start) > MaxLeaderWait;
     }
+
+    /// <summary>Waits until all stores are ready, and lists them.</summary>
+    public async Task<IReadOnlyList<StoreStatus>> List() => (await AwaitReady("all stores are ready", static _ => true)).Stores;
 
     public Task AddMember() => _cluster.AddHost(Stop);
 

@@ -40,6 +40,11 @@ internal static class StoresCommand
                     await new ScaleOut(options, (parsed.GetValue(cap) ?? 20) / 100.0, report, cancellationToken).Run();
                 }
 
+                if (parts.Contains(StoresPart.Zones))
+                {
+                    await new ZoneOutages(options, report, cancellationToken).Run();
+                }
+
                 if (parts.Contains(StoresPart.Gate))
                 {
                     var gate = new StoresGate(options with { Stores = parsed.GetValue(stores) ?? 100 }, report, cancellationToken);

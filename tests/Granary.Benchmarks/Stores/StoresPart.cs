@@ -12,5 +12,6 @@ internal enum StoresPart
     Puts,
     Shared,
     Scale,
+    Zones,
     Gate,
 }
