@@ -1,7 +1,6 @@
 using System.Net;
 using Granary.Api;
 using Granary.Hosting.Data;
-using Granary.Hosting.NamedStores.Replicas;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Log;
@@ -18,7 +17,7 @@ internal static class RaftEngineSettings
 
     public static RaftEngineOptions Of(ServerOptions options, RaftDirectory directory, IPeerSecurity? tls) => new()
     {
-        Directory = options.Named is { } named ? ReplicaDirectory.WithRemedy(directory, options, named.Name) : directory,
+        Directory = options.Named is { } named ? WithRemedy(directory, options, named.Name) : directory,
         Name = options.Name,
         PeerUrls = RaftSettings.PeerUrlsOf(options),
         InitialCluster = RaftSettings.InitialClusterOf(options),
@@ -40,6 +39,9 @@ internal static class RaftEngineSettings
         HasNamedStores = Directory.Exists(DataDirectory.NamedStoresIn(options.EffectiveDataDirectory)),
         Hosting = options is { Named: null, Raft.IsWitness: false } ? HostingOf(options.Stores) : null,
     };
+
+    public static RaftDirectory WithRemedy(RaftDirectory raft, ServerOptions options, string store) =>
+        new(raft.Path) { Remedy = $"rebuild it with `granary store move {store} --from {options.Name} --to {options.Name}`" };
 
     private static HostSettings HostingOf(StoreHostingOptions stores) => new()
     {

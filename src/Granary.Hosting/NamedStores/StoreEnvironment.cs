@@ -3,6 +3,7 @@ using Granary.Hosting.Lifetime;
 using Granary.Log.Segments;
 using Granary.Platform;
 using Granary.Replication.Commits;
+using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
 using Granary.Settings;
 using Granary.Storage.Stores.Rocks;

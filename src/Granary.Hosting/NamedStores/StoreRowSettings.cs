@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using Granary.Mvcc;
 using Granary.Protos.Admin;
-using Granary.Replication.Raft.Stores;
+using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 using Granary.Settings;
 

@@ -1,7 +1,6 @@
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Network;
-using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Cluster;

@@ -1,5 +1,4 @@
 using Granary.Mvcc.Errors;
-using Granary.Replication.Raft.Stores;
 
 namespace Granary.Replication.Raft.Cluster;
 

@@ -1,7 +1,6 @@
 using Granary.Mvcc;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Cluster;

@@ -87,9 +87,9 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
             throw CatalogErrors.Refused($"the store {store.Name} has a quorum: replace its lost replicas with `granary store move`");
         }
 
-        if (store.ReplicaOn(member.Id) is not { } survivor || !StoreDiagnosis.CanRecoverFrom(survivor, observed))
+        if (store.ReplicaOn(member.Id) is not { } survivor || !LostQuorum.CanRecoverFrom(survivor, observed))
         {
-            var remedy = StoreDiagnosis.RemedyForQuorum(state, store, observed);
+            var remedy = LostQuorum.Remedy(state, store, observed);
             throw CatalogErrors.Refused($"member {member.Name} runs no complete replica of {store.Name}: {remedy}");
         }
 

@@ -12,33 +12,6 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
 {
     private readonly ReplicaRow? _leader = observed.LeaderOf(store);
 
-    /// <summary>Whether a store could continue from a replica alone.</summary>
-    public static bool CanRecoverFrom(ReplicaRow replica, MemberObservations observed) =>
-        replica is { HasDirectory: true, Phase: not ReplicaPhase.Joining } && observed.ReportOf(replica) is { Revision: > 0 };
-
-    public static string RemedyForQuorum(ClusterState state, StoreRow store, MemberObservations observed)
-    {
-        var lost = store.Replicas.Where(replica => !observed.IsRunning(replica) && state.Find(replica.Host) is not null).ToList();
-        var best = store.Replicas.Where(replica => CanRecoverFrom(replica, observed))
-            .MaxBy(replica => observed.ReportOf(replica)!.Revision);
-        var lastResort = $"run `granary store delete {store.Name} --purge`, and create the store from a backup";
-        if (best is not null)
-        {
-            lastResort = $"run `granary store recover {store.Name} --from {state.NameOf(best.Host)}`, which can lose writes";
-        }
-        else if (store.Voters().Any(observed.IsRunning))
-        {
-            lastResort = $"run `granary store recover {store.Name}` when another replica has opened its data";
-        }
-        else if (lost.Count == 0 || store.IsForced)
-        {
-            // A purge would delete the replicas that an unfinished recovery has discarded.
-            lastResort = $"rescue its data from stores/{store.Id:x16} of a former member: see \"Lost quorum\" in the manual";
-        }
-
-        return lost.Count == 0 ? lastResort : $"bring back the replicas on {HostsOf(state, lost)}. If they are lost, {lastResort}";
-    }
-
     public StoreHealth Result()
     {
         var outage = Outage();
@@ -61,9 +34,6 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
         return new StoreHealth(store, result, condition, repair);
     }
 
-    private static string HostsOf(ClusterState state, IEnumerable<ReplicaRow> replicas) =>
-        string.Join(", ", replicas.Select(replica => state.NameOf(replica.Host)).Distinct().Order(StringComparer.Ordinal));
-
     private static StoreCondition Because(Reason reason, string detail, string? nextStep = null, bool isBlocked = false) =>
         new() { Reason = reason, Detail = detail, NextStep = nextStep ?? "", Blocked = isBlocked };
 
@@ -75,14 +45,14 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
         }
 
         var running = store.Voters().Where(observed.IsRunning).ToList();
-        if (running.Count == 0 && !store.Replicas.Any(replica => CanRecoverFrom(replica, observed)))
+        if (running.Count == 0 && !store.Replicas.Any(replica => LostQuorum.CanRecoverFrom(replica, observed)))
         {
-            return Because(Reason.NoReplica, "no replica is running", RemedyForQuorum(state, store, observed), isBlocked: true);
+            return Because(Reason.NoReplica, "no replica is running", LostQuorum.Remedy(state, store, observed), isBlocked: true);
         }
 
         if (store.IsForced)
         {
-            return Because(Reason.Recovering, $"it is being recovered from the replica on {HostsOf(state, running)}");
+            return Because(Reason.Recovering, $"it is being recovered from the replica on {LostQuorum.HostsOf(state, running)}");
         }
 
         var reports = store.Replicas.Select(observed.ReportOf).OfType<ReplicaReport>().ToList();
@@ -96,12 +66,12 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
         if (!observed.HaveQuorum(voters))
         {
             var detail = $"it has no quorum, with {running.Count} of {voters.Count()} replicas running";
-            return Because(Reason.NoQuorum, detail, RemedyForQuorum(state, store, observed), isBlocked: true);
+            return Because(Reason.NoQuorum, detail, LostQuorum.Remedy(state, store, observed), isBlocked: true);
         }
 
         var isOpening = running.Exists(replica => observed.ReportOf(replica) is null or { Revision: 0 })
             || reports.Exists(static report => report.HasRecentLeader);
-        var remedy = $"if this lasts, check the disks of {HostsOf(state, running)}, and the network between them";
+        var remedy = $"if this lasts, check the disks of {LostQuorum.HostsOf(state, running)}, and the network between them";
         return isOpening
             ? Because(Reason.NoLeader, "its replicas are opening")
             : Because(Reason.NoLeader, "its replicas have not elected a leader", remedy, isBlocked: true);
@@ -179,7 +149,7 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
         if (store.WantedReplicas > 1 && serving.Count - 1 <= voters.Count / 2)
         {
             var witness = state.Members.Any(static member => member.IsWitness) ? ", and a witness votes only in the default store" : "";
-            condition.Warnings.Add($"it tolerates no failure of {HostsOf(state, serving)}{witness}");
+            condition.Warnings.Add($"it tolerates no failure of {LostQuorum.HostsOf(state, serving)}{witness}");
         }
 
         var zones = serving.CountBy(replica => state.ZoneOf(replica.Host))
@@ -210,7 +180,8 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
 
     // Null if there is none. The store does not need a replica that is leaving.
     private string? HostsWhere(Func<ReplicaRow, bool> holds) =>
-        HostsOf(state, store.Replicas.Where(replica => replica.Phase != ReplicaPhase.Leaving && holds(replica))) is { Length: > 0 } hosts
+        LostQuorum.HostsOf(state, store.Replicas.Where(replica => replica.Phase != ReplicaPhase.Leaving && holds(replica)))
+            is { Length: > 0 } hosts
             ? hosts
             : null;
 }

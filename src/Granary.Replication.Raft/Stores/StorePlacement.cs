@@ -118,7 +118,7 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
         var hosted = state.LiveStores().Where(store => store.PlannedOn(member.Id) is not null).ToList();
         if (hosted is [var first, ..] && !hosted.Exists(observed.HasQuorum))
         {
-            throw CatalogErrors.Refused($"the store {first.Name} has no quorum: {StoreDiagnosis.RemedyForQuorum(state, first, observed)}");
+            throw CatalogErrors.Refused($"the store {first.Name} has no quorum: {LostQuorum.Remedy(state, first, observed)}");
         }
 
         // A store without a quorum keeps its replica, and must not hold up the others.

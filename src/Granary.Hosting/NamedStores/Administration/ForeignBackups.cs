@@ -1,6 +1,6 @@
 using Granary.Backup.Targets;
 using Granary.Hosting.Lifetime;
-using Granary.Replication.Raft.Stores;
+using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Hosting.NamedStores.Administration;

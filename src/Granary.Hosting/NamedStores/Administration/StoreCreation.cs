@@ -5,6 +5,7 @@ using Granary.Hosting.Lifetime;
 using Granary.Mvcc;
 using Granary.Mvcc.Errors;
 using Granary.Protos.Admin;
+using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
 using Granary.Settings;

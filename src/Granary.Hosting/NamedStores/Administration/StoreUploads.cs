@@ -1,6 +1,6 @@
 using Granary.Platform;
 using Granary.Protos.Admin;
-using Granary.Replication.Raft.Stores;
+using Granary.Replication.Raft.Cluster;
 
 namespace Granary.Hosting.NamedStores.Administration;
 

@@ -1,10 +1,10 @@
 using Granary.Hosting.Data;
+using Granary.Hosting.Engines;
 using Granary.Hosting.Lifetime;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
-using Granary.Settings;
 using Granary.Storage.Replicas;
 
 namespace Granary.Hosting.NamedStores.Replicas;
@@ -16,9 +16,6 @@ namespace Granary.Hosting.NamedStores.Replicas;
 /// </remarks>
 internal static class ReplicaDirectory
 {
-    public static RaftDirectory WithRemedy(RaftDirectory raft, ServerOptions options, string store) =>
-        new(raft.Path) { Remedy = $"rebuild it with `granary store move {store} --from {options.Name} --to {options.Name}`" };
-
     /// <exception cref="Exception">The replica cannot open. The message has the reason.</exception>
     public static async Task Prepare(StoreEnvironment environment, ulong storeId, ulong replicaId, CancellationToken cancellationToken)
     {
@@ -26,7 +23,7 @@ internal static class ReplicaDirectory
         var state = catalog.State;
         var (store, replica) = Find(state);
         var path = environment.Directories.PathOf(storeId);
-        var raft = WithRemedy(DataDirectory.RaftIn(path), environment.Options, store.Name);
+        var raft = RaftEngineSettings.WithRemedy(DataDirectory.RaftIn(path), environment.Options, store.Name);
         if (replica.Phase == ReplicaPhase.Leaving && !(replica.HasDirectory && Directory.Exists(path)))
         {
             // The store's leader removes it without its help.

@@ -3,7 +3,7 @@ using Granary.Api.Audit;
 using Granary.Api.Calls;
 using Granary.Mvcc.Errors;
 using Granary.Replication;
-using Granary.Replication.Raft.Stores;
+using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 using Grpc.Core;
 

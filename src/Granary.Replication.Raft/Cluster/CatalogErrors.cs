@@ -3,7 +3,7 @@ using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Grpc.Core;
 
-namespace Granary.Replication.Raft.Stores;
+namespace Granary.Replication.Raft.Cluster;
 
 /// <summary>The errors of requests that change the catalog.</summary>
 internal static class CatalogErrors

@@ -1,7 +1,6 @@
-using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 
-namespace Granary.Replication.Raft.Stores;
+namespace Granary.Replication.Raft.Cluster;
 
 /// <summary>What one member has observed of all members and their replicas at one moment.</summary>
 internal sealed class MemberObservations

@@ -1,7 +1,6 @@
-using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 
-namespace Granary.Replication.Raft.Stores;
+namespace Granary.Replication.Raft.Cluster;
 
 /// <summary>Refuses a change of the catalog or the members that would cost a store its last copy or its quorum.</summary>
 /// <remarks>
@@ -86,7 +85,7 @@ internal static class CatalogGuard
         var replaces = before.Replicas.Any(replica => IsServing(replica) && !IsServing(after.Find(replica.Id)));
         if ((gains || replaces) && !observed.HasQuorum(before))
         {
-            var remedy = StoreDiagnosis.RemedyForQuorum(state, before, observed);
+            var remedy = LostQuorum.Remedy(state, before, observed);
             return $"the replicas of {before.Name} cannot change, because it has no quorum: {remedy}";
         }
 
