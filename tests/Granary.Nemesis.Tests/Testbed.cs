@@ -40,6 +40,9 @@ internal sealed class Testbed : IAsyncDisposable
 
     public IReadOnlyList<Server> ReadReplicas => [.. Group.Servers.Skip(_scenario.Voters)];
 
+    /// <summary>A witness takes no replicas, so the first read replica shares its zone.</summary>
+    public string ZoneOf(Server server) => Stores!.ZoneOf(ReadReplicas is [var first, ..] && first == server ? Witness ?? server : server);
+
     public Machine MachineOf(Server server) => _machines[server];
 
     public VolatileDisk DiskOf(Server server) => _disks[server];
@@ -55,7 +58,7 @@ internal sealed class Testbed : IAsyncDisposable
         foreach (var (index, server) in Group.Servers.Index())
         {
             _clientUrls[server] = Settings.Apply(server, index);
-            Stores?.Prepare(server).Flags.Add($"--zone={Stores.ZoneOf(server)}");
+            Stores?.Prepare(server).Flags.Add($"--zone={ZoneOf(server)}");
             Group.PeerWireOf(server).Delay = _delay;
             _machines[server] = new Machine(server);
             await _machines[server].Install(cancellationToken);

@@ -189,7 +189,7 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
                 return await Moves!.Interrupt(fault, _focus.Store!, lasting, cancellationToken);
             case ZoneLost:
                 await Moves!.SpreadOverZones(cancellationToken);
-                var zone = Group.Servers.Where(server => testbed.Stores!.ZoneOf(server) == testbed.Stores.ZoneOf(victim));
+                var zone = Group.Servers.Where(server => testbed.ZoneOf(server) == testbed.ZoneOf(victim));
                 await _processes.Kill([.. zone], cancellationToken);
                 await lasting();
                 break;

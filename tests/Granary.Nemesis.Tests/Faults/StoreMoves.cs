@@ -75,7 +75,7 @@ internal sealed class StoreMoves(Testbed testbed, OutageRecorder outages, Journa
         {
             await Request(options => Admin.StoreRebalanceAsync(new(), options), cancellationToken);
             await Settle(cancellationToken);
-            return _settled.Stores.All(store => HostsOf(store.Name).CountBy(Cluster.ZoneOf).Count() == 3);
+            return _settled.Stores.All(store => HostsOf(store.Name).CountBy(testbed.ZoneOf).Count() == 3);
         }
     }
 
