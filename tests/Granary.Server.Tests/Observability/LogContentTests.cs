@@ -19,8 +19,9 @@ public sealed class LogContentTests
             "messages are suppressed",
             async () =>
             {
-                await new KV.KVClient(server.Channel)
-                    .PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Cancellation);
+                // The polls alone are too rare to exceed ten messages a second.
+                var (kv, put) = (new KV.KVClient(server.Channel), new PutRequest { Key = Bytes("a") });
+                await Task.WhenAll(Enumerable.Range(0, 30).Select(_ => kv.PutAsync(put, cancellationToken: Cancellation).ResponseAsync));
                 return server.Log.Contains("similar messages were suppressed", StringComparison.Ordinal);
             },
             Generous,
