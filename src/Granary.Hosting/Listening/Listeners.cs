@@ -168,5 +168,8 @@ internal static class Listeners
         {
             listen.Use(next => connection => router.Serve(connection, next));
         }
+
+        // After the router, so that a relayed connection passes it only at its target.
+        listen.Use(static next => connection => LateFrameTransport.Serve(connection, next));
     }
 }

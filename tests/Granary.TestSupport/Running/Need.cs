@@ -21,6 +21,9 @@ public enum Need
     /// <summary>A Python with the etcd3gw client.</summary>
     Etcd3gw,
 
+    /// <summary>A JDK, and the class path of Java's gRPC library.</summary>
+    GrpcJava,
+
     /// <summary>Node.js with npm's etcd3 client.</summary>
     NpmEtcd3,
 

@@ -1,0 +1,121 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+
+namespace Granary.Hosting.Listening;
+
+/// <summary>Neutralizes the HTTP/2 frames that a client sends on a stream after it has reset that stream.</summary>
+/// <remarks>
+/// Java's gRPC library sends DATA after RST_STREAM if a call is canceled early. Kestrel then closes the connection with all its watches,
+/// whereas etcd ignores the frame. This class gives such a frame an unknown type, in place, so that Kestrel ignores it too. The client has
+/// counted its bytes against the connection's window, so a WINDOW_UPDATE returns them.
+/// </remarks>
+internal sealed class LateFrames
+{
+    private const int PrefaceBytes = 24;
+    private const int HeaderBytes = 9;
+    private const int PingBytes = 8;
+    private const int RememberedResets = 1024;
+
+    // An eighth of the connection's window.
+    private const int UrgentCredit = 512 << 10;
+
+    private readonly HashSet<int> _reset = [];
+    private readonly Queue<int> _resetInOrder = new();
+
+    // The offset of the next frame that has not been inspected, from the first byte that Kestrel has not consumed.
+    private long _next = PrefaceBytes;
+    private int _credit;
+
+    private enum FrameType : byte
+    {
+        Data = 0,
+        Reset = 3,
+        Ping = 6,
+        WindowUpdate = 8,
+        Unknown = 0xef,
+    }
+
+    /// <summary>Inspects the new headers, and returns how many bytes Kestrel may see: all but an incomplete header.</summary>
+    public long Inspect(in ReadOnlySequence<byte> unconsumed)
+    {
+        Span<byte> header = stackalloc byte[HeaderBytes];
+        var reader = new SequenceReader<byte>(unconsumed);
+        while (_next + HeaderBytes <= reader.Length)
+        {
+            reader.Advance(_next - reader.Consumed);
+            reader.TryCopyTo(header);
+            var length = (int)(BinaryPrimitives.ReadUInt32BigEndian(header) >> 8);
+            var type = (FrameType)header[3];
+            var stream = BinaryPrimitives.ReadInt32BigEndian(header[5..]) & int.MaxValue;
+            _next += HeaderBytes + length;
+            if (type is FrameType.Data or FrameType.WindowUpdate or FrameType.Reset && _reset.Contains(stream))
+            {
+                Neutralize(reader.UnreadSequence, type, length);
+            }
+            else if (type == FrameType.Reset)
+            {
+                Remember(stream);
+            }
+        }
+
+        return Math.Min(_next, reader.Length);
+    }
+
+    public void OnConsumed(long bytes) => _next -= bytes;
+
+    /// <summary>Returns the bytes of the neutralized DATA frames to the client. The output must be between two frames.</summary>
+    public void WriteCredit(IBufferWriter<byte> output)
+    {
+        if (Volatile.Read(ref _credit) > 0)
+        {
+            var frame = output.GetSpan(HeaderBytes + sizeof(int));
+            WriteHeader(frame, FrameType.WindowUpdate, sizeof(int));
+            BinaryPrimitives.WriteInt32BigEndian(frame[HeaderBytes..], Interlocked.Exchange(ref _credit, 0));
+            output.Advance(HeaderBytes + sizeof(int));
+        }
+    }
+
+    // For the connection itself, and without flags.
+    private static void WriteHeader(Span<byte> target, FrameType type, int length)
+    {
+        target[..HeaderBytes].Clear();
+        BinaryPrimitives.WriteInt32BigEndian(target, (length << 8) | (int)type);
+    }
+
+    private static void OverwriteHeader(in ReadOnlySequence<byte> frame, FrameType type, int length)
+    {
+        Span<byte> rest = stackalloc byte[HeaderBytes];
+        WriteHeader(rest, type, length);
+        foreach (var segment in frame.Slice(0, HeaderBytes))
+        {
+            rest[..segment.Length].CopyTo(MemoryMarshal.AsMemory(segment).Span);
+            rest = rest[segment.Length..];
+        }
+    }
+
+    private void Neutralize(ReadOnlySequence<byte> frame, FrameType type, int length)
+    {
+        // The credit leaves with Kestrel's next frame. If there is none for long, the start of this one becomes a PING, to provoke one.
+        const int Taken = HeaderBytes + PingBytes;
+        var isUrgent = type == FrameType.Data && Interlocked.Add(ref _credit, length) > UrgentCredit;
+        if (isUrgent && length >= Taken && frame.Length >= Taken + HeaderBytes)
+        {
+            OverwriteHeader(frame, FrameType.Ping, PingBytes);
+            frame = frame.Slice(Taken);
+            length -= Taken;
+        }
+
+        OverwriteHeader(frame, FrameType.Unknown, length);
+    }
+
+    private void Remember(int stream)
+    {
+        _reset.Add(stream);
+        _resetInOrder.Enqueue(stream);
+        if (_resetInOrder.Count > RememberedResets)
+        {
+            _reset.Remove(_resetInOrder.Dequeue());
+        }
+    }
+}
