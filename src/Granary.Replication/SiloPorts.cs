@@ -8,25 +8,18 @@ namespace Granary.Replication;
 /// </summary>
 public static class SiloPorts
 {
-    public static async Task<bool> AcceptsConnection(IPEndPoint silo, TimeSpan timeout) =>
-        await Connect(silo, timeout) == SocketError.Success;
-
-    /// <summary>Whether the silo's host is reachable, and has nothing that listens on its port.</summary>
-    public static async Task<bool> RefusesConnection(IPEndPoint silo, TimeSpan timeout) =>
-        await Connect(silo, timeout) == SocketError.ConnectionRefused;
-
-    private static async Task<SocketError> Connect(IPEndPoint silo, TimeSpan timeout)
+    public static async Task<bool> AcceptsConnection(IPEndPoint silo, TimeSpan timeout)
     {
         using var deadline = new CancellationTokenSource(timeout);
         try
         {
             using var socket = new Socket(silo.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
             await socket.ConnectAsync(silo, deadline.Token);
-            return SocketError.Success;
+            return true;
         }
         catch (Exception exception) when (exception is SocketException or OperationCanceledException)
         {
-            return (exception as SocketException)?.SocketErrorCode ?? SocketError.TimedOut;
+            return false;
         }
     }
 }

@@ -38,11 +38,6 @@ internal abstract class ClusterModule(ServerContext server, PeerNetwork network)
         services.AddSingleton<IMembers, ClusterMembers>();
         services.AddSingleton(provider => CreateSiloMiddleware(provider.GetRequiredService<PeerTraffic>()));
         services.AddSingleton(new GrainDemand(_engine.WaitForApplication()));
-        if (Server.FailsOverGrains)
-        {
-            services.AddSingleton(provider => ActivatorUtilities.CreateInstance<ExitedSilos>(provider, Options.Engine == Engine.Postgres));
-            services.AddHostedService(static provider => provider.GetRequiredService<ExitedSilos>());
-        }
     }
 
     public override async Task AddSiloMembership(IServiceCollection services, CancellationToken cancellationToken)

@@ -19,7 +19,7 @@ namespace Granary.Hosting.Membership;
 /// Orleans sends in both directions over a connection, and only its preamble identifies the silo that opened one. The preamble is a length and an
 /// object in Orleans' version-tolerant wire format. It is read here without being consumed.
 /// </remarks>
-internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool sessions, LeaderConnection leader, ExitedSilos? exits = null)
+internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool sessions, LeaderConnection leader)
 {
     private const int MaxPreambleBytes = 1024;
     private const uint SiloAddressField = 2;
@@ -56,10 +56,6 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
         finally
         {
             leader.OnClosed(silo);
-            if (Volatile.Read(ref silentSeconds) < MaxSilentSeconds)
-            {
-                exits?.OnClosed(silo);
-            }
         }
 
         // Ticks are counted, so that a pause of this process closes nothing.

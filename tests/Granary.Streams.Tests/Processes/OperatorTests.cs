@@ -61,7 +61,7 @@ public sealed class OperatorTests
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_killed_member_is_declared_dead_without_probes_and_a_paused_one_is_reported_as_missing(ClusterEngine engine)
+    public async Task A_killed_member_is_declared_dead_and_a_paused_one_is_reported_as_missing(ClusterEngine engine)
     {
         await using var group = await MemberGroup.Start(EntryPoint.Program, engine, size: 3, Cancellation);
         var leader = await group.AwaitLeader(Generous, Cancellation);
@@ -70,7 +70,7 @@ public sealed class OperatorTests
         await NoneIsMissing();
 
         await follower.Kill(Cancellation);
-        await Recorder.Until("the exit is found", () => group.Logs.Contains($"{follower.MemberName} has exited", StringComparison.Ordinal));
+        Assert.Equal([follower.MemberName], (await List(leader)).MissingMembers);
         await NoneIsMissing();
 
         Signals.Send(other.ProcessId, Signals.StandStill);
