@@ -70,12 +70,12 @@ public sealed class SampledSizeTests : IDisposable
     }
 
     [Fact]
-    public void An_estimate_near_the_quota_is_not_charged_but_requests_an_exact_scan()
+    public void An_estimate_is_charged_as_its_lower_bound_and_requests_an_exact_scan_near_the_quota()
     {
         _replica.ChargedBytes(quotaBytes: 2 * _exactBytes);
         Assert.False(_replica.Sizes.ExactScanRequested.IsCompleted);
 
-        Assert.Equal(0, _replica.ChargedBytes(quotaBytes: _exactBytes / 2));
+        Assert.InRange(_replica.ChargedBytes(quotaBytes: _exactBytes / 3), _exactBytes / 3, 0.75 * _exactBytes);
         Assert.True(_replica.Sizes.ExactScanRequested.IsCompleted);
 
         _replica.Sizes.Scan(Cancellation);

@@ -23,6 +23,9 @@ public sealed class Replica : IDisposable
 {
     private const double MaxEstimatedShareOfQuota = 0.8;
 
+    // Eight standard errors below the estimate, for the largest values.
+    private const double CertainShareOfEstimate = 0.5;
+
     private readonly IStore _store;
     private readonly KeyCounts _counts;
     private readonly PublishedViews _views;
@@ -138,8 +141,8 @@ public sealed class Replica : IDisposable
     internal StorageMetrics Metrics { get; }
 
     /// <summary>
-    /// The bytes that count toward the store's quota. A size that is not settled or only estimated counts as 0, so that it rejects no
-    /// write. An estimate near the quota requests an exact scan.
+    /// The bytes that count toward the store's quota. A size that is not settled counts as 0, and an estimate as its lower bound, so that
+    /// neither rejects a write that fits. An estimate near the quota requests an exact scan.
     /// </summary>
     public long ChargedBytes(long quotaBytes)
     {
@@ -150,7 +153,7 @@ public sealed class Replica : IDisposable
             Sizes.RequestExactScan();
         }
 
-        return isSampled ? 0 : bytes;
+        return isSampled ? (long)(bytes * CertainShareOfEstimate) : bytes;
     }
 
     /// <summary>Holds the current state until it is disposed.</summary>
