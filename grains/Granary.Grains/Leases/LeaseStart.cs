@@ -35,7 +35,7 @@ internal sealed partial class LeaseStart(
             }
             catch (Exception exception)
             {
-                if (!stoppingToken.IsCancellationRequested)
+                if (!stoppingToken.IsCancellationRequested && leadership.Leader == leader)
                 {
                     Log.Failed(logger, exception);
                     await Task.Delay(RetryInterval, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -1,3 +1,4 @@
+using Granary.Mvcc.Errors;
 using Granary.Replication;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Runtime;
@@ -9,6 +10,7 @@ namespace Granary.Hosting.Logging;
 /// <remarks>
 /// Until a killed silo is declared dead, Orleans logs two errors for each call that needs its part of the grain directory. The same
 /// events also report real faults, and a filter rule cannot see the exception, so this class wraps the loggers instead.
+/// It drops the same messages for a grain whose term has just ended, because the caller retries with the next leader.
 /// </remarks>
 internal sealed partial class UnreachableSiloFilter(LoggerFactory loggers) : ILoggerFactory
 {
@@ -65,11 +67,12 @@ internal sealed partial class UnreachableSiloFilter(LoggerFactory loggers) : ILo
             LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
             // An application may have set this category to the debug level.
-            if (exception is not null && IsUnreachable(exception) && !logger.IsEnabled(LogLevel.Debug))
+            var isFiltered = exception is not null && !logger.IsEnabled(LogLevel.Debug);
+            if (isFiltered && IsUnreachable(exception!))
             {
-                filter.Report(exception);
+                filter.Report(exception!);
             }
-            else
+            else if (!isFiltered || (exception as EtcdException)?.Error != EtcdError.LeaderChanged)
             {
                 logger.Log(logLevel, eventId, state, exception, formatter);
             }
