@@ -3,7 +3,9 @@ using System.Collections;
 using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using Granary.Api.Services;
 using Granary.Gateway.Json;
+using Granary.Protos;
 
 namespace Granary.Gateway;
 
@@ -11,7 +13,8 @@ namespace Granary.Gateway;
 internal static class JsonResult
 {
     /// <summary>Whether a message is small enough to be encoded as a whole.</summary>
-    public static bool IsSmall(IMessage message) => message.CalculateSize() <= PacedWriter.ChunkBytes;
+    public static bool IsSmall(IMessage message) =>
+        message is not StreamedWatchResponse && message.CalculateSize() <= PacedWriter.ChunkBytes;
 
     /// <summary>Encodes a response as a whole.</summary>
     public static byte[] Of(IMessage response) => [.. Start, .. JsonMessageWriter.Write(response, isInStream: true).Span, .. End];
@@ -34,6 +37,8 @@ internal static class JsonResult
 
     private static async ValueTask WriteMessage(Utf8JsonWriter writer, PacedWriter target, IMessage message)
     {
+        var streamed = message as StreamedWatchResponse;
+        message = streamed?.Head ?? message;
         writer.WriteStartObject();
         foreach (var field in message.Descriptor.Fields.InDeclarationOrder())
         {
@@ -54,6 +59,18 @@ internal static class JsonResult
             foreach (var item in (IEnumerable)value)
             {
                 await WriteValue(writer, target, field, item);
+            }
+
+            writer.WriteEndArray();
+        }
+
+        if (streamed is not null)
+        {
+            var events = message.Descriptor.FindFieldByNumber(WatchResponse.EventsFieldNumber);
+            writer.WriteStartArray(events.Name);
+            await foreach (var change in streamed.Events)
+            {
+                await WriteValue(writer, target, events, change);
             }
 
             writer.WriteEndArray();

@@ -58,6 +58,12 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
             return true;
         }
 
+        // A pass may have taken a watcher beyond the live group. Its client would resume before events that it already has.
+        if (stream.LastSent > position)
+        {
+            return false;
+        }
+
         if (progress.OfStream)
         {
             var areAllLive = stream.Watchers.Count > 0 && stream.Behind == 0;

@@ -7,13 +7,10 @@ namespace Granary.Grains.Watches;
 /// <remarks>
 /// <list type="number">
 /// <item>A large key-value counts once, however many responses hold it.</item>
-/// <item>Each stream has an allowance outside the budget, so a stream that keeps up with small events never waits.</item>
-/// <item>A stream's first response in the budget needs only some of it to be free, so a response of any size can be sent. Further
-/// responses are accepted only while half of it is free, which keeps the other half for the streams that have nothing to send yet.</item>
-/// <item>A stream whose first response is rejected waits in line for a grant, and then reads its events again from history.</item>
-/// <item>While any stream waits, those whose clients do not read are evicted (<see cref="WatchSendBuffer.CheckProgress"/>).</item>
+/// <item>Each stream has an allowance outside the budget, so a stream that keeps up with small events never touches it.</item>
+/// <item>A stream's first response in the budget may use all of it, and further ones only half, which leaves the rest to others.</item>
+/// <item>No stream waits for the budget. A response that does not fit becomes a <see cref="DeferredResponse"/>.</item>
 /// </list>
-/// A send buffer may charge while it holds its lock. It must not release then, because a release takes the locks of other buffers.
 /// </remarks>
 /// <param name="maxBytes">The budget.</param>
 /// <param name="allowanceBytes">The bytes that each stream may hold outside it.</param>
@@ -23,71 +20,33 @@ public sealed class WatchBudget(long maxBytes, int allowanceBytes = 32 << 10)
 
     // The number of charges that hold each large key-value.
     private readonly Dictionary<KeyValue, int> _holders = new(ReferenceEqualityComparer.Instance);
-
-    // At most one entry for each stream.
-    private readonly Queue<(WatchSendBuffer SendBuffer, int Bytes)> _waiting = new();
     private long _bytes;
 
     public int AllowanceBytes => allowanceBytes;
 
-    /// <summary>The bytes that are charged or granted.</summary>
+    /// <summary>How much of one revision a catch-up pass may read before it asks the budget. Several stores run passes at once.</summary>
+    public long RevisionBytes => Math.Max(8 << 20, maxBytes / (4 * Environment.ProcessorCount));
+
+    /// <summary>The bytes that are charged.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>Whether any stream waits for a grant.</summary>
-    public bool HasWaiters
-    {
-        get
-        {
-            lock (_gate)
-            {
-                return _waiting.Count > 0;
-            }
-        }
-    }
+    /// <summary>Whether so much is charged that a stream may get only one large response at a time.</summary>
+    public bool IsScarce => Bytes >= maxBytes / 4;
 
-    /// <summary>Charges a stream's first response. If that fails and a send buffer is given, it gets a grant later.</summary>
-    internal bool TryChargeFirst(WatchCharge charge, WatchSendBuffer? waiter)
+    /// <param name="charge">The response's charge.</param>
+    /// <param name="isFirst">Whether the stream holds no other response beyond its allowance.</param>
+    internal bool TryCharge(WatchCharge charge, bool isFirst)
     {
         lock (_gate)
         {
-            var bytes = CostOf(charge);
-            if (bytes <= allowanceBytes || (_bytes <= maxBytes && _waiting.Count == 0))
+            var cost = CostOf(charge);
+            var fits = isFirst ? cost <= allowanceBytes || _bytes + cost <= maxBytes : _bytes + cost <= maxBytes / 2;
+            if (fits)
             {
                 Add(charge);
-                return true;
             }
 
-            if (waiter is not null)
-            {
-                _waiting.Enqueue((waiter, bytes));
-            }
-
-            return false;
-        }
-    }
-
-    /// <summary>Charges a response of a stream that has one in the budget already.</summary>
-    internal bool TryChargeFurther(WatchCharge charge)
-    {
-        lock (_gate)
-        {
-            if (_bytes >= maxBytes / 2)
-            {
-                return false;
-            }
-
-            Add(charge);
-            return true;
-        }
-    }
-
-    /// <summary>Charges a response in place of a grant, whose size was that of an earlier attempt.</summary>
-    internal void ChargeGranted(WatchCharge charge, int grantedBytes)
-    {
-        lock (_gate)
-        {
-            _bytes -= grantedBytes;
-            Add(charge);
+            return fits;
         }
     }
 
@@ -104,48 +63,6 @@ public sealed class WatchBudget(long maxBytes, int allowanceBytes = 32 << 10)
                     _bytes -= bytes;
                 }
             }
-        }
-
-        GrantToWaiters();
-    }
-
-    /// <summary>Releases a grant that was not used.</summary>
-    internal void Release(int grantedBytes)
-    {
-        lock (_gate)
-        {
-            _bytes -= grantedBytes;
-        }
-
-        GrantToWaiters();
-    }
-
-    /// <summary>Gives the free part of the budget to the streams that have waited longest.</summary>
-    internal void GrantToWaiters()
-    {
-        while (TakeWaiter() is var (sendBuffer, bytes))
-        {
-            if (!sendBuffer.TryGrant(bytes))
-            {
-                lock (_gate)
-                {
-                    _bytes -= bytes;
-                }
-            }
-        }
-    }
-
-    private (WatchSendBuffer SendBuffer, int Bytes)? TakeWaiter()
-    {
-        lock (_gate)
-        {
-            if (_bytes > maxBytes || !_waiting.TryDequeue(out var waiter))
-            {
-                return null;
-            }
-
-            _bytes += waiter.Bytes;
-            return waiter;
         }
     }
 

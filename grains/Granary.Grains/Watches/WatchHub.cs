@@ -21,10 +21,11 @@ internal sealed class WatchHub
     /// <param name="position">The last revision that counts as delivered.</param>
     /// <param name="metrics">The server's watch metrics.</param>
     /// <param name="changesPerPass">The number of changes that one catch-up pass scans.</param>
-    public WatchHub(long position, WatchMetrics metrics, int changesPerPass = 8192)
+    /// <param name="revisionBytes">The memory of one revision's events that such a pass may hold.</param>
+    public WatchHub(long position, WatchMetrics metrics, int changesPerPass = 8192, long revisionBytes = 8 << 20)
     {
         _metrics = metrics;
-        FanOut = new WatcherFanOut(position, Pins, metrics, changesPerPass);
+        FanOut = new WatcherFanOut(position, Pins, metrics, changesPerPass, revisionBytes);
         _progress = new ProgressReports(_streams);
     }
 
@@ -53,6 +54,12 @@ internal sealed class WatchHub
         {
             Reject(stream, "mvcc: watcher range is empty", storeRevision);
             return;
+        }
+
+        // Its client has already been told that this ID is free.
+        if (stream.Watchers.GetValueOrDefault(request.WatchId) is { IsAbandoned: true })
+        {
+            Cancel(number, request.WatchId, storeRevision);
         }
 
         if (stream.Id(request.WatchId) is not { } id)
@@ -110,6 +117,11 @@ internal sealed class WatchHub
     {
         if (_streams.TryGetValue(number, out var stream))
         {
+            foreach (var watcher in stream.Watchers.Values.Where(static watcher => watcher.IsAbandoned).ToList())
+            {
+                Cancel(number, watcher.Id, Position);
+            }
+
             FanOut.Resume(stream);
         }
     }

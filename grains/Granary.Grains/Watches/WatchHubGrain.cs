@@ -34,6 +34,7 @@ internal sealed partial class WatchHubGrain(
     Replica replica,
     ILeadership leadership,
     WatchStreams streams,
+    WatchBudget budget,
     ILocalSiloDetails silo,
     WatchSubscriber subscriber,
     WatchMetrics metrics,
@@ -45,7 +46,7 @@ internal sealed partial class WatchHubGrain(
     // The number of consecutive checks without a leader after which streams that require one fail.
     private const int ChecksWithoutLeader = 3;
 
-    private readonly WatchHub _hub = new(replica.State.Revision, metrics);
+    private readonly WatchHub _hub = new(replica.State.Revision, metrics, revisionBytes: budget.RevisionBytes);
     private CatchUpLoop? _catchUp;
     private StreamSubscriptionHandle<Commit>? _subscription;
     private int _checksWithoutLeader;
@@ -188,7 +189,13 @@ internal sealed partial class WatchHubGrain(
     private Task Check(CancellationToken cancellationToken)
     {
         CheckLeader();
-        var evicted = streams.CheckBudget();
+        lock (Gate)
+        {
+            _hub.Pins.Check();
+            PublishPosition();
+        }
+
+        var evicted = streams.EvictStalled();
         if (evicted > 0)
         {
             Log.Evicted(logger, evicted);
@@ -217,7 +224,7 @@ internal sealed partial class WatchHubGrain(
         [LoggerMessage(2, LogLevel.Error, "Could not catch up lagging watchers; retrying.")]
         public static partial void PassFailed(ILogger logger, Exception exception);
 
-        [LoggerMessage(4, LogLevel.Warning, "Closed {Count} watch streams whose clients do not read, because others wait for memory.")]
+        [LoggerMessage(4, LogLevel.Warning, "Closed {Count} watch streams whose clients do not read.")]
         public static partial void Evicted(ILogger logger, int count);
     }
 }

@@ -1,6 +1,3 @@
-using Granary.Mvcc.Errors;
-using Grpc.Core;
-
 namespace Granary.Grains.Watches;
 
 /// <summary>
@@ -13,19 +10,12 @@ namespace Granary.Grains.Watches;
 /// <param name="budget">The bound that this buffer shares with those of the other streams.</param>
 public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, WatchBudget budget)
 {
-    /// <summary>The number of calls of <see cref="CheckProgress"/> without a read after which the client counts as stalled.</summary>
-    public const int ChecksUntilStalled = 5;
-
     // Backpressure: requests are read no faster than their replies, so the server stops reading from a client that does not read.
     private const int MaxWaitingBeforeRequests = 1024;
 
-    // Clients resume a watch after this status code.
-    private static readonly EtcdError EvictedError =
-        new(StatusCode.Unavailable, "granary: the watch stream is not being read, and other streams need its memory");
-
     private readonly Lock _gate = new();
-    private readonly Queue<(OutgoingResponse Response, WatchCharge? Charge)> _waiting = new();
-    private readonly TaskCompletionSource _evicted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Queue<(OutgoingResponse Response, WatchAccount.Hold Hold)> _waiting = new();
+    private readonly WatchAccount _account = new(budget);
     private TaskCompletionSource? _taker;
 
     // Signals the request reader, which waits until the replies to earlier requests have been taken.
@@ -40,31 +30,19 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
     // Set when events were rejected. The sender notifies the hub once it has freed capacity.
     private bool _hasRejected;
 
-    // The buffered bytes that are not charged to the budget.
-    private long _unchargedBytes;
-
-    // The number of charges, which includes that of the response being written. That one lasts until the next take.
-    private int _charges;
-    private WatchCharge? _taken;
-
-    // What the stream waits for after the budget has rejected its events: the release of its own charges, or a grant.
-    private bool _awaitsRelease;
-    private bool _awaitsGrant;
-    private int _grantedBytes;
-
-    // Set when such a wait is over, until the sender has been told to notify the hub.
-    private bool _mustResume;
-    private int _checksSinceRead;
-    private int _checksSinceGrant;
+    // That of the response being written, which lasts until the next take.
+    private WatchAccount.Hold _taken;
     private bool _isClosed;
 
     public bool RequiresLeader => requiresLeader;
 
-    /// <summary>Faults when the stream is evicted. Its sender must then abandon the write in progress.</summary>
-    public Task Evicted => _evicted.Task;
+    public WatchStall Stall { get; } = new();
 
-    /// <summary>Whether the stream waits for memory that other streams hold.</summary>
-    public bool AwaitsGrant => Volatile.Read(ref _awaitsGrant);
+    /// <inheritdoc cref="WatchAccount.HasDeferred"/>
+    public bool HasDeferred => _account.HasDeferred;
+
+    /// <inheritdoc cref="WatchAccount.IsCostly"/>
+    internal bool IsCostly => _account.IsCostly;
 
     /// <summary>The number of responses currently buffered.</summary>
     public int WaitingCount
@@ -86,12 +64,12 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
     {
         lock (_gate)
         {
-            if (!HasCapacity(events.Response.WatchId) || !TryCharge(events, out var charge))
+            if (!HasCapacity(events.Response.WatchId) || !_account.TryHold(events, out var hold))
             {
                 return false;
             }
 
-            Enqueue(events, charge);
+            Enqueue(events, hold);
             if (events.Response.Fragment)
             {
                 _fragmentsOf = events.Response.WatchId;
@@ -142,7 +120,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
     {
         lock (_gate)
         {
-            return HasCapacity(watchId) && !_awaitsRelease && !_awaitsGrant;
+            return HasCapacity(watchId) && !_account.AwaitsRelease;
         }
     }
 
@@ -172,7 +150,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
     /// <exception cref="Exception">The exception that was passed to <see cref="Fail"/>.</exception>
     public bool TryTake(out OutgoingResponse response, out bool hasMore, out bool hasSpaceAgain)
     {
-        ReleaseTaken();
+        Stall.RecordProgress();
         lock (_gate)
         {
             if (_failure is not null)
@@ -180,9 +158,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
                 throw _failure;
             }
 
-            hasSpaceAgain = _mustResume;
-            _mustResume = false;
-            _checksSinceRead = 0;
+            hasSpaceAgain = ReleaseTaken();
             if (!_waiting.TryDequeue(out var next))
             {
                 response = default;
@@ -192,7 +168,6 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
 
             (response, _taken) = next;
             _bytes -= response.SizeBytes;
-            _unchargedBytes -= next.Charge is null ? response.SizeBytes : 0;
             if (_waiting.Count + _held.Count < MaxWaitingBeforeRequests)
             {
                 _requester?.TrySetResult();
@@ -210,13 +185,13 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
         }
     }
 
-    /// <summary>Waits until <see cref="TryTake"/> has a response or something else to report.</summary>
+    /// <summary>Waits until <see cref="TryTake"/> has a response or a failure to report.</summary>
     public Task WaitToTake(CancellationToken cancellationToken)
     {
         Task ready;
         lock (_gate)
         {
-            if (_waiting.Count > 0 || _mustResume || _failure is not null)
+            if (_waiting.Count > 0 || _failure is not null)
             {
                 return Task.CompletedTask;
             }
@@ -243,85 +218,17 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
         }
     }
 
-    /// <summary>Records that the client has read a part of the response being written, which may take long as a whole.</summary>
-    public void RecordProgress()
-    {
-        lock (_gate)
-        {
-            _checksSinceRead = 0;
-        }
-    }
-
-    /// <summary>Withdraws an unused grant, and evicts a stalled stream whose memory others wait for. Call it periodically.</summary>
-    /// <returns>Whether the stream was evicted.</returns>
-    public bool CheckProgress()
-    {
-        var unusedBytes = 0;
-        bool isStalled;
-        lock (_gate)
-        {
-            if (_grantedBytes > 0 && ++_checksSinceGrant >= ChecksUntilStalled)
-            {
-                unusedBytes = _grantedBytes;
-                _grantedBytes = 0;
-            }
-
-            isStalled = _charges > 0 && ++_checksSinceRead >= ChecksUntilStalled;
-        }
-
-        if (unusedBytes > 0)
-        {
-            budget.Release(unusedBytes);
-        }
-
-        if (!isStalled || !budget.HasWaiters)
-        {
-            return false;
-        }
-
-        var failure = new EtcdException(EvictedError);
-        Fail(failure);
-        _evicted.TrySetException(failure);
-        Close();
-        return true;
-    }
-
-    /// <summary>Discards the buffered responses and all later ones, and releases the stream's part of the budget.</summary>
+    /// <summary>Discards the buffered responses and all later ones, and releases what they hold.</summary>
     public void Close()
     {
-        List<WatchCharge> charges;
-        int grantedBytes;
         lock (_gate)
         {
-            charges = [.. _waiting.Select(static entry => entry.Charge).Append(_taken).OfType<WatchCharge>()];
-            grantedBytes = _grantedBytes;
             _isClosed = true;
-            _taken = null;
-            _charges = 0;
-            _grantedBytes = 0;
-            _waiting.Clear();
-        }
-
-        charges.ForEach(budget.Release);
-        budget.Release(grantedBytes);
-    }
-
-    /// <summary>Reserves a part of the budget for the stream's next large response. Returns false if the stream is closed.</summary>
-    internal bool TryGrant(int bytes)
-    {
-        lock (_gate)
-        {
-            if (_isClosed)
+            ReleaseTaken();
+            while (_waiting.TryDequeue(out var entry))
             {
-                return false;
+                _account.Release(entry.Hold);
             }
-
-            _grantedBytes = bytes;
-            _checksSinceGrant = 0;
-            _awaitsGrant = false;
-            _mustResume = true;
-            WakeTaker();
-            return true;
         }
     }
 
@@ -336,65 +243,14 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
         return _bytes < capacityBytes;
     }
 
-    private bool TryCharge(in OutgoingResponse events, out WatchCharge? charge)
+    private bool ReleaseTaken()
     {
-        if (_unchargedBytes + events.SizeBytes <= budget.AllowanceBytes)
-        {
-            charge = null;
-            return true;
-        }
-
-        charge = new WatchCharge(events);
-        if (_grantedBytes > 0)
-        {
-            budget.ChargeGranted(charge, _grantedBytes);
-            _grantedBytes = 0;
-        }
-        else if (_charges > 0 && !budget.TryChargeFurther(charge))
-        {
-            _awaitsRelease = true;
-            return false;
-        }
-        else if (_charges == 0 && !budget.TryChargeFirst(charge, waiter: _awaitsGrant ? null : this))
-        {
-            _awaitsGrant = true;
-            return false;
-        }
-
-        _charges++;
-        return true;
+        var endsWait = _account.Release(_taken);
+        _taken = default;
+        return endsWait;
     }
 
-    private void ReleaseTaken()
-    {
-        // Only the sender sets this field, so the common case needs no lock.
-        if (_taken is null)
-        {
-            return;
-        }
-
-        WatchCharge? taken;
-        lock (_gate)
-        {
-            taken = _taken;
-            _taken = null;
-            if (taken is null)
-            {
-                return;
-            }
-
-            _charges--;
-            if (_charges == 0 && _awaitsRelease)
-            {
-                _awaitsRelease = false;
-                _mustResume = true;
-            }
-        }
-
-        budget.Release(taken);
-    }
-
-    private void Enqueue(in OutgoingResponse response, WatchCharge? charge = null)
+    private void Enqueue(in OutgoingResponse response, WatchAccount.Hold hold = default)
     {
         if (_isClosed)
         {
@@ -402,8 +258,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
         }
 
         _bytes += response.SizeBytes;
-        _unchargedBytes += charge is null ? response.SizeBytes : 0;
-        _waiting.Enqueue((response, charge));
+        _waiting.Enqueue((response, hold));
         WakeTaker();
     }
 

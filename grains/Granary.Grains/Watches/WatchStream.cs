@@ -18,6 +18,9 @@ internal sealed class WatchStream(WatchSendBuffer sendBuffer)
     /// <summary>Watchers that are not in the live group.</summary>
     public int Behind { get; set; }
 
+    /// <summary>The highest revision in the header of a response with events.</summary>
+    public long LastSent { get; set; }
+
     /// <summary>The id of a new watcher: the one that the client wants, or the next free one; null when the wanted one is in use.</summary>
     public long? Id(long wanted)
     {

@@ -5,7 +5,7 @@ namespace Granary.Grains.Watches;
 /// <summary>
 /// This silo's open watch streams by number. The hub, which is called through messages, uses it to find their send buffers.
 /// </summary>
-public sealed class WatchStreams(WatchMetrics metrics, WatchBudget budget)
+public sealed class WatchStreams(WatchMetrics metrics)
 {
     private readonly ConcurrentDictionary<long, WatchSendBuffer> _sendBuffers = new();
     private long _last;
@@ -37,16 +37,25 @@ public sealed class WatchStreams(WatchMetrics metrics, WatchBudget budget)
         }
     }
 
-    /// <summary>Frees memory for the streams that wait for it, and returns the number of streams that were evicted for that.</summary>
-    internal int CheckBudget()
-    {
-        budget.GrantToWaiters();
-        return budget.Bytes == 0 ? 0 : _sendBuffers.Count(static stream => stream.Value.CheckProgress());
-    }
+    /// <summary>Makes one check of <see cref="WatchStall"/>, and returns the number of streams that it has evicted.</summary>
+    public int EvictStalled() => _sendBuffers.Count(static stream => TryEvict(stream.Value));
 
     internal void RecordDelivered(long revision) => Volatile.Write(ref _delivered, revision);
 
     internal WatchSendBuffer? SendBuffer(long stream) => _sendBuffers.GetValueOrDefault(stream);
 
     internal IEnumerable<WatchSendBuffer> SendBuffers => _sendBuffers.Values;
+
+    // The stream's call may be blocked in a write, so this does not wait for it to release anything.
+    private static bool TryEvict(WatchSendBuffer sendBuffer)
+    {
+        if (!sendBuffer.IsCostly || sendBuffer.Stall.Check() is not { } failure)
+        {
+            return false;
+        }
+
+        sendBuffer.Fail(failure);
+        sendBuffer.Close();
+        return true;
+    }
 }

@@ -20,6 +20,9 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange keys, WatchC
     /// <summary>Whether part of the revision <see cref="Cursor.Next"/> has been delivered as a fragment.</summary>
     public bool IsInFragments { get; set; }
 
+    /// <summary>Set by the stream's sender if it has skipped a response that was too large.</summary>
+    public bool IsAbandoned { get; set; }
+
     /// <summary>Whether nothing was sent since its progress was last due.</summary>
     public bool IsQuiet { get; set; } = true;
 

@@ -8,20 +8,18 @@ namespace Granary.Grains.Watches;
 /// Events that a send buffer rejects are dropped and read again later, so a slow client costs bounded memory and delays no other stream.
 /// The metrics call a live watcher synced, a lagging one unsynced, and a paused one stalled.
 /// </remarks>
-internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMetrics metrics, int changesPerPass)
-    : FanOut(position, new PassLimits(WatchersPerPass, changesPerPass))
+internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMetrics metrics, int changesPerPass, long revisionBytes)
+    : FanOut(position, new PassLimits(WatchersPerPass, changesPerPass) { RevisionBytes = revisionBytes })
 {
     private const int WatchersPerPass = 512;
 
-    /// <summary>Resumes the catch-up of a stream's paused watchers.</summary>
+    /// <summary>Resumes the catch-up of a stream's paused watchers. The earliest goes first, because only one may find capacity.</summary>
     public void Resume(WatchStream stream)
     {
-        foreach (var watcher in stream.Watchers.Values)
+        var paused = stream.Watchers.Values.Where(static watcher => watcher.State == CursorState.Paused);
+        foreach (var watcher in paused.OrderBy(static watcher => watcher.Next))
         {
-            if (watcher.State == CursorState.Paused)
-            {
-                Schedule(watcher);
-            }
+            Schedule(watcher);
         }
     }
 
@@ -62,23 +60,26 @@ internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMe
         }
 
         var response = NewResponse(watcher, match.Revision);
-        var eventBytes = 0;
+        var eventBytes = 0L;
         foreach (var change in events)
         {
             response.Events.Add(change);
             eventBytes += EventSize.Of(change);
         }
 
-        if (SendOrPause(watcher, response, eventBytes, match.TraceParent))
+        if (TrySend(watcher, response, eventBytes, match.TraceParent))
         {
             return;
         }
 
+        // If only the budget has rejected the events, a pass reads them again, and can defer them.
         metrics.FellBehind.Add(1);
         var sendBuffer = watcher.Stream.SendBuffer;
-        if (sendBuffer.IsInFragmentsOfOther(watcher.Id) || sendBuffer.AwaitsGrant)
+        var hasSpace = sendBuffer.HasSpace(watcher.Id);
+        Move(watcher, hasSpace ? CursorState.Lagging : CursorState.Paused);
+        if (hasSpace || sendBuffer.HasDeferred || sendBuffer.IsInFragmentsOfOther(watcher.Id))
         {
-            // Another watcher's fragments block the buffer, or other streams hold the budget; the client itself may not be slow.
+            // The client itself may not be slow.
             pins.Add(watcher);
         }
     }
@@ -96,9 +97,9 @@ internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMe
             var response = NewResponse(watcher, part.StoreRevision ?? lastRevision);
             var isFragment = lastRevision == part.End.Revision;
             response.Fragment = isFragment;
-            response.Events.AddRange(part.Events);
-            if (!SendOrPause(watcher, response, part.SizeBytes, commitTrace: null))
+            if (!TrySendHistory(watcher, response, part))
             {
+                Move(watcher, CursorState.Paused);
                 return;
             }
 
@@ -143,18 +144,30 @@ internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMe
         new() { WatchId = watcher.Id, Header = new ResponseHeader { Revision = revision } };
 
     /// <summary>Returns false if the send buffer has rejected the response.</summary>
-    private bool SendOrPause(Watcher watcher, WatchResponse response, int eventBytes, string? commitTrace)
+    private bool TrySend(Watcher watcher, WatchResponse response, long eventBytes, string? commitTrace, DeferredResponse? deferred = null)
     {
-        var outgoing = new OutgoingResponse(response, EventSize.OfEnvelope + eventBytes, watcher.Selection.MaySplitRevision, commitTrace);
+        var bytes = int.CreateSaturating(EventSize.OfEnvelope + eventBytes);
+        var outgoing = new OutgoingResponse(response, bytes, watcher.Selection.MaySplitRevision, commitTrace) { Deferred = deferred };
         if (!watcher.Stream.SendBuffer.TryOffer(outgoing))
         {
-            Move(watcher, CursorState.Paused);
+            deferred?.Dispose();
             return false;
         }
 
         watcher.IsQuiet = false;
+        watcher.Stream.LastSent = Math.Max(watcher.Stream.LastSent, response.Header.Revision);
         metrics.Events.Add(response.Events.Count);
         return true;
+    }
+
+    private bool TrySendHistory(Watcher watcher, WatchResponse head, PassPart part)
+    {
+        if (!part.IsTruncated && TrySend(watcher, new(head) { Events = { part.Events } }, part.SizeBytes, commitTrace: null))
+        {
+            return true;
+        }
+
+        return part.Events.Count > 0 && TrySend(watcher, head, eventBytes: 0, commitTrace: null, new(watcher, part, metrics));
     }
 
     private void Count(Watcher watcher, int delta)

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
+using Granary.Api.Services;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -19,11 +20,13 @@ internal sealed class TokenBoundResponses(IResponseStream<IMessage> responses, T
 
     public Task Write(IMessage response, bool flush, CancellationToken cancellationToken)
     {
-        var watch = response as WatchResponse;
-        var isExempt = watch is not null && (_incomplete.Remove(watch.WatchId) || watch.Events.Count == 0);
+        var streamed = response as StreamedWatchResponse;
+        var watch = streamed?.Head ?? response as WatchResponse;
+        var firstRevision = streamed?.FirstRevision ?? watch?.Events.FirstOrDefault()?.Kv.ModRevision;
+        var isExempt = watch is not null && (_incomplete.Remove(watch.WatchId) || firstRevision is null);
         if (!isExempt && ExternalTokens.CallerOf(token) is null)
         {
-            return End(watch, cancellationToken);
+            return End(watch, firstRevision ?? 0, cancellationToken);
         }
 
         if (watch is { Fragment: true })
@@ -34,12 +37,12 @@ internal sealed class TokenBoundResponses(IResponseStream<IMessage> responses, T
         return responses.Write(response, flush, cancellationToken);
     }
 
-    private async Task End(WatchResponse? withheld, CancellationToken cancellationToken)
+    private async Task End(WatchResponse? withheld, long firstRevision, CancellationToken cancellationToken)
     {
         if (withheld is not null)
         {
             var progress = new WatchResponse { Header = withheld.Header.Clone(), WatchId = withheld.WatchId };
-            progress.Header.Revision = withheld.Events[0].Kv.ModRevision - 1;
+            progress.Header.Revision = firstRevision - 1;
             await responses.Write(progress, flush: true, cancellationToken);
         }
 

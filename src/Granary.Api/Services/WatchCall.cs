@@ -24,19 +24,19 @@ internal sealed class WatchCall(
 
     /// <summary>Runs until the client disconnects, the send buffer fails, or <paramref name="ended"/> is canceled.</summary>
     public async Task Run(
-        IRequestStream<WatchRequest> requests, IResponseStream<WatchResponse> responses, CancellationTokenSource ended)
+        IRequestStream<WatchRequest> requests, WatchResponseWriter responses, CancellationTokenSource ended)
     {
         var receiving = Receive(requests, ended.Token);
         var sending = Send(responses, ended.Token);
         try
         {
             // A client that has closed its request stream continues to watch.
-            if (await Task.WhenAny(receiving, sending, sendBuffer.Evicted) == receiving)
+            if (await Task.WhenAny(receiving, sending, sendBuffer.Stall.Evicted) == receiving)
             {
                 await receiving;
             }
 
-            await await Task.WhenAny(sending, sendBuffer.Evicted);
+            await await Task.WhenAny(sending, sendBuffer.Stall.Evicted);
         }
         finally
         {
@@ -93,7 +93,7 @@ internal sealed class WatchCall(
         }
     }
 
-    private async Task Send(IResponseStream<WatchResponse> responses, CancellationToken cancellationToken)
+    private async Task Send(WatchResponseWriter responses, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -105,25 +105,13 @@ internal sealed class WatchCall(
                 using var span = StartDelivery(outgoing);
                 member.Complete(outgoing.Response.Header);
                 unflushedBytes += outgoing.SizeBytes;
-                var isFlushed = !hasMore || unflushedBytes >= FlushBytes;
+                var isFlushed = !hasMore || unflushedBytes >= FlushBytes || sendBuffer.HasDeferred;
                 if (isFlushed)
                 {
                     unflushedBytes = 0;
                 }
 
-                if (outgoing.MayFragment && outgoing.Response.CalculateSize() >= options.MaxMessageBytes)
-                {
-                    foreach (var fragment in WatchFragments.Of(outgoing.Response, options.MaxMessageBytes))
-                    {
-                        await responses.Write(fragment, flush: true, cancellationToken);
-                    }
-                }
-                else
-                {
-                    await responses.Write(outgoing.Response, isFlushed, cancellationToken);
-                }
-
-                if (hasSpaceAgain)
+                if (!await responses.TryWrite(outgoing, isFlushed, cancellationToken) || hasSpaceAgain)
                 {
                     // This call is not part of the writer's trace.
                     span?.Stop();

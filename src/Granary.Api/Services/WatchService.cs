@@ -1,9 +1,11 @@
+using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Routing;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
 
 namespace Granary.Api.Services;
 
@@ -14,17 +16,20 @@ internal sealed class WatchService(
     LocalMember member,
     LongRunningCalls longRunning,
     ApiOptions options,
-    TimeProvider time)
+    TimeProvider time,
+    ILogger<WatchService> logger)
 {
     public async Task Watch(
-        IRequestStream<WatchRequest> requests, IResponseStream<WatchResponse> responses, CallContext call)
+        IRequestStream<WatchRequest> requests, IResponseStream<IMessage> responses, CallContext call)
     {
         var (stream, sendBuffer) = watches.Open(call.RequiresLeader);
         try
         {
-            (call as IPacedCall)?.OnProgress(sendBuffer.RecordProgress);
+            (call as IPacedCall)?.OnProgress(sendBuffer.Stall.RecordProgress);
             using var ended = longRunning.Begin(call);
-            await new WatchCall(stream, () => callers.Of(call), sendBuffer, watches.Hub, member, options, time).Run(requests, responses, ended);
+            var watch = new WatchCall(stream, () => callers.Of(call), sendBuffer, watches.Hub, member, options, time);
+            var writer = new WatchResponseWriter(responses, isPaced: call is IPacedCall, options.MaxMessageBytes, logger);
+            await watch.Run(requests, writer, ended);
         }
         catch (OperationCanceledException exception) when ((exception is CallerDisconnectedException || call.CancellationToken.IsCancellationRequested) && !call.IsPastDeadline)
         {

@@ -90,12 +90,12 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
         {
             // Fragments may span many revisions; only the last one can be incomplete.
             _pending.AddRange(part.Events);
-            var whole = _pending.FindLastIndex(one => one.Revision < _pending[^1].Revision) + 1;
-            if (whole == 0)
+            if (_pending.Count == 0 || _pending[0].Revision == _pending[^1].Revision)
             {
                 return null;
             }
 
+            var whole = _pending.FindLastIndex(one => one.Revision < _pending[^1].Revision) + 1;
             var complete = _pending.GetRange(0, whole);
             _pending.RemoveRange(0, whole);
             _next = complete[^1].Revision + 1;

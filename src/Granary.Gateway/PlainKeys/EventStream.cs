@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using Google.Protobuf;
 using Granary.Api.Calls;
+using Granary.Api.Services;
 using Granary.Grains.Watches;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -43,7 +44,8 @@ internal sealed class EventStream(HttpContext http, WatchCreateRequest create, R
 
     public Task Write(IMessage response, bool flush, CancellationToken cancellationToken)
     {
-        var watched = (WatchResponse)response;
+        var streamed = response as StreamedWatchResponse;
+        var watched = streamed?.Head ?? (WatchResponse)response;
         EtcdException.ThrowIf(ErrorOf(watched));
         if (watched.Created)
         {
@@ -51,25 +53,29 @@ internal sealed class EventStream(HttpContext http, WatchCreateRequest create, R
             http.Response.Headers["X-Accel-Buffering"] = "no";
         }
 
-        return StreamedBody.Write(http, target => WriteEvents(target, watched), cancellationToken);
+        var events = streamed?.Events ?? watched.Events.ToAsyncEnumerable();
+        return StreamedBody.Write(http, target => WriteEvents(target, watched, events), cancellationToken);
     }
 
-    private async ValueTask WriteEvents(PacedWriter target, WatchResponse watched)
+    private async ValueTask WriteEvents(PacedWriter target, WatchResponse watched, IAsyncEnumerable<Event> events)
     {
-        var events = watched.Events;
-        if (events.Count == 0)
+        long? revision = null;
+        await foreach (var change in events)
         {
-            var beforeStart = create.StartRevision - 1;
-            WriteId(target, watched.Created && create.StartRevision > 0 ? beforeStart : Math.Max(watched.Header.Revision, beforeStart));
+            // Only this event shows whether the previous one has ended its revision.
+            if (revision is not null)
+            {
+                WriteId(target, revision == change.Kv.ModRevision ? null : revision);
+            }
+
+            target.Write(change.Type == Event.Types.EventType.Put ? "event: put\ndata: "u8 : "event: delete\ndata: "u8);
+            await KeyResponses.WriteLine(target, change.Kv);
+            revision = change.Kv.ModRevision;
         }
 
-        for (var i = 0; i < events.Count; i++)
-        {
-            var keyValue = events[i].Kv;
-            target.Write(events[i].Type == Event.Types.EventType.Put ? "event: put\ndata: "u8 : "event: delete\ndata: "u8);
-            await KeyResponses.WriteLine(target, keyValue);
-            WriteId(target, i + 1 == events.Count || events[i + 1].Kv.ModRevision != keyValue.ModRevision ? keyValue.ModRevision : null);
-        }
+        var beforeStart = create.StartRevision - 1;
+        var progress = watched.Created && create.StartRevision > 0 ? beforeStart : Math.Max(watched.Header.Revision, beforeStart);
+        WriteId(target, revision ?? progress);
     }
 
     // A compacted start is detected before the stream begins: a browser would reconnect for ever after a status of 200.

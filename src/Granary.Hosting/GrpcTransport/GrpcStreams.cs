@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Granary.Api.Calls;
+using Granary.Api.Services;
 using Granary.Gateway;
 using Grpc.Core;
 
@@ -45,6 +46,12 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
         try
         {
             cancellationToken.ThrowIfCancellationRequested();
+            if (response is StreamedWatchResponse streamed)
+            {
+                await WriteStreamed(streamed, await streamed.Measure(), cancellationToken);
+                return;
+            }
+
             if (response.CalculateSize() > MaxCopiedBytes)
             {
                 await WritePaced(response, cancellationToken);
@@ -66,6 +73,9 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
 
     private Task WritePaced(IMessage response, CancellationToken cancellationToken) =>
         StreamedBody.Write(call.GetHttpContext(), target => PacedMessages.Write(target, response), cancellationToken);
+
+    private Task WriteStreamed(StreamedWatchResponse response, int size, CancellationToken cancellationToken) =>
+        StreamedBody.Write(call.GetHttpContext(), target => PacedMessages.Write(target, response, size), cancellationToken);
 
     // The library throws different exceptions depending on when it notices.
     private bool IsDisconnection(Exception exception) => exception is IOException

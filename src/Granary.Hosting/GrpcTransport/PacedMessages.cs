@@ -1,7 +1,9 @@
 using System.Collections;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using Granary.Api.Services;
 using Granary.Gateway;
+using Granary.Protos;
 
 namespace Granary.Hosting.GrpcTransport;
 
@@ -18,6 +20,19 @@ internal static class PacedMessages
         GrpcFrames.WriteHeader(target.GetSpan(GrpcFrames.HeaderBytes), message.CalculateSize());
         target.Advance(GrpcFrames.HeaderBytes);
         return WriteFields(target, message);
+    }
+
+    /// <summary>Writes a response whose size has been measured, with its frame header.</summary>
+    public static async ValueTask Write(PacedWriter target, StreamedWatchResponse response, int size)
+    {
+        GrpcFrames.WriteHeader(target.GetSpan(GrpcFrames.HeaderBytes), size);
+        target.Advance(GrpcFrames.HeaderBytes);
+        response.Head.WriteTo(target);
+        var field = response.Descriptor.FindFieldByNumber(WatchResponse.EventsFieldNumber);
+        await foreach (var change in response.Events)
+        {
+            await WriteDelimited(target, field, change);
+        }
     }
 
     private static async ValueTask WriteFields(PacedWriter target, IMessage message)

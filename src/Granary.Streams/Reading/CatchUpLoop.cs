@@ -45,8 +45,11 @@ internal sealed class CatchUpLoop(FanOut fanOut, Replica replica, Action<Excepti
         {
             try
             {
-                await _scan;
-                Complete(pass);
+                using (pass)
+                {
+                    await _scan;
+                    Complete(pass);
+                }
             }
             catch (Exception exception)
             {

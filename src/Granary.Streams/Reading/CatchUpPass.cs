@@ -2,16 +2,16 @@ using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Versions;
-using Granary.Storage.Replicas.Views;
 
 namespace Granary.Streams.Reading;
 
 /// <summary>One bounded scan of history, shared by the lagging cursors at or shortly after the position of its first one.</summary>
 /// <remarks>
 /// A pass ends at the first revision boundary after a limit. If one revision exceeds a limit by itself, the pass ends within it for the
-/// cursors that accept that, and reads the rest of the revision for the others.
+/// cursors that accept that, and reads the rest of the revision for the others. Beyond <see cref="PassLimits.RevisionBytes"/>, it continues
+/// only for those that select little of it.
 /// </remarks>
-internal sealed class CatchUpPass(PassLimits limits)
+internal sealed class CatchUpPass(PassLimits limits) : IDisposable
 {
     private readonly List<(Cursor Cursor, PassPart Part)> _members = [];
     private readonly Dictionary<(KeyRange, EventSelection, long, int), PassPart> _parts = [];
@@ -22,8 +22,7 @@ internal sealed class CatchUpPass(PassLimits limits)
     private EventPosition _start;
     private bool _pinsHistory;
 
-    // The compacted revision, or an earlier one if the history after it is pinned.
-    private long _readable;
+    private PassHistory? _history;
     private bool _hasFullPart;
 
     /// <summary>The cursors in the order in which they were added, each with what was read for it.</summary>
@@ -69,6 +68,7 @@ internal sealed class CatchUpPass(PassLimits limits)
         using var view = replica.View();
         CompactedRevision = view.CompactedRevision;
         PassPart? earliest = null;
+        var earliestReadable = 0L;
         foreach (var part in _parts.Values)
         {
             var readable = ReadableFor(part.From.Revision, replica);
@@ -83,15 +83,20 @@ internal sealed class CatchUpPass(PassLimits limits)
             if (earliest is null || part.From.IsBefore(earliest.From))
             {
                 earliest = part;
-                _readable = readable;
+                earliestReadable = readable;
             }
         }
 
         if (earliest is not null)
         {
-            Scan(view, earliest.From);
+            _history = new PassHistory(view.Share(), earliestReadable);
+            _members.ForEach(member => member.Part.History = _history);
+            Scan(_history, earliest.From);
         }
     }
+
+    /// <summary>Releases the view that the pass has read.</summary>
+    public void Dispose() => Interlocked.Exchange(ref _history, null)?.View.Dispose();
 
     // Called after the view was opened: history that is still kept now is in the view.
     private long ReadableFor(long next, Replica replica)
@@ -100,13 +105,12 @@ internal sealed class CatchUpPass(PassLimits limits)
         return isKept ? Math.Min(next - 1, CompactedRevision) : CompactedRevision;
     }
 
-    private void Scan(ReplicaView view, EventPosition position)
+    private void Scan(PassHistory history, EventPosition position)
     {
-        var history = _readable < CompactedRevision ? view.Events(position, view.Revision) : view.WatchedEvents(position, view.Revision);
         Work ofPass = default;
         Work ofRevision = default;
         var isSplit = false;
-        foreach (var change in history)
+        foreach (var change in history.Changes(position))
         {
             if (change.Revision != position.Revision)
             {
@@ -127,17 +131,21 @@ internal sealed class CatchUpPass(PassLimits limits)
                 }
             }
 
-            var bytes = AddToParts(view, change);
+            var bytes = AddToParts(history, change);
             ofPass = ofPass.WithChange(bytes);
             ofRevision = ofRevision.WithChange(bytes);
             position = EventPosition.After(change);
+            if (isSplit && bytes > 0 && ofRevision.Bytes > limits.RevisionBytes && TruncateLargeParts())
+            {
+                return;
+            }
         }
 
-        CompleteAll(new EventPosition(view.Revision + 1), view.Revision);
+        CompleteAll(new EventPosition(history.View.Revision + 1), history.View.Revision);
     }
 
     /// <summary>Adds a change to the parts that need it, and returns the bytes that were read. They count once for all parts.</summary>
-    private int AddToParts(ReplicaView view, in StoredEvent change)
+    private int AddToParts(PassHistory history, in StoredEvent change)
     {
         Event? full = null;
         Event? withoutPrevKv = null;
@@ -153,12 +161,12 @@ internal sealed class CatchUpPass(PassLimits limits)
 
                 if (part.Selection.HasPrevKv)
                 {
-                    full ??= view.ReadEvent(change, withPrevious: true, _readable);
+                    full ??= history.Read(change, withPrevious: true);
                     part.Add(full);
                 }
                 else
                 {
-                    withoutPrevKv ??= EventWithoutPrevKv.Of(full ?? view.ReadEvent(change, withPrevious: false, _readable));
+                    withoutPrevKv ??= EventWithoutPrevKv.Of(full ?? history.Read(change, withPrevious: false));
                     part.Add(withoutPrevKv);
                 }
 
@@ -194,6 +202,17 @@ internal sealed class CatchUpPass(PassLimits limits)
         }
 
         return areAllComplete;
+    }
+
+    // Returns true if no part is left. The small parts stay, because each of their cursors would otherwise scan the revision itself.
+    private bool TruncateLargeParts()
+    {
+        foreach (var part in _parts.Values.Where(part => !part.IsComplete && part.SizeBytes > limits.RevisionBytes / limits.Cursors))
+        {
+            part.Truncate();
+        }
+
+        return _parts.Values.All(static part => part.IsComplete);
     }
 
     private readonly record struct Work(int Changes, long Bytes)

@@ -12,7 +12,7 @@ internal static class HistoryCommits
     /// <summary>Reads commits from a revision on. Returns null if that revision is compacted.</summary>
     public static Commit[]? Read(Replica replica, long from, int max = FeedCommits.MaxPerRead)
     {
-        var pass = new CatchUpPass(Limits with { Revisions = max });
+        using var pass = new CatchUpPass(Limits with { Revisions = max });
         pass.TryAdd(new Cursor(KeyRange.All, new EventSelection { HasPrevKv = true, MaySplitRevision = true }, from));
         pass.Run(replica);
         var part = pass.Members[0].Part;

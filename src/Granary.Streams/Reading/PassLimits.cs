@@ -5,4 +5,8 @@ namespace Granary.Streams.Reading;
 /// <param name="Changes">The changes that are scanned, of any key.</param>
 /// <param name="Bytes">The memory of the events that are read.</param>
 /// <param name="Revisions">The revisions that have events for one cursor. The default is etcd's limit for a watch response.</param>
-internal sealed record PassLimits(int Cursors, int Changes, int Bytes = 1 << 20, int Revisions = 1000);
+internal sealed record PassLimits(int Cursors, int Changes, int Bytes = 1 << 20, int Revisions = 1000)
+{
+    /// <summary>The memory of one revision's events beyond which the pass leaves them to <see cref="DeferredEvents"/>.</summary>
+    public long RevisionBytes { get; init; } = long.MaxValue;
+}

@@ -19,7 +19,7 @@ internal sealed class PassPart(KeyRange keys, EventSelection selection, EventPos
     public List<Event> Events { get; } = [];
 
     /// <summary>The sum of the events' <see cref="EventSize"/>.</summary>
-    public int SizeBytes { get; private set; }
+    public long SizeBytes { get; private set; }
 
     /// <summary>The number of revisions among the events.</summary>
     public int Revisions { get; private set; }
@@ -29,6 +29,12 @@ internal sealed class PassPart(KeyRange keys, EventSelection selection, EventPos
 
     /// <summary>Whether the history at <see cref="From"/> is no longer available, so that nothing was read.</summary>
     public bool IsCompacted { get; set; }
+
+    /// <summary>Whether <see cref="Events"/> has only the first of the events, because a revision was too large to hold.</summary>
+    public bool IsTruncated { get; private set; }
+
+    /// <summary>From where the events can be read again, until the pass has ended.</summary>
+    public PassHistory? History { get; set; }
 
     /// <summary>Whether the part accepts no more events.</summary>
     public bool IsComplete { get; private set; }
@@ -72,6 +78,13 @@ internal sealed class PassPart(KeyRange keys, EventSelection selection, EventPos
         {
             End = scanned;
         }
+    }
+
+    /// <summary>Ends the part after the revision of its last event, without reading the rest of that.</summary>
+    public void Truncate()
+    {
+        IsTruncated = true;
+        Complete(new EventPosition(LastRevision + 1));
     }
 
     /// <summary>Returns the events of each revision, in order.</summary>

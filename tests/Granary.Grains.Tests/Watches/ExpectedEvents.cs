@@ -20,6 +20,7 @@ internal sealed class ExpectedEvents(ModelStore model)
         var expected = Expected(request, start).GroupBy(entry => entry.Revision).ToList();
         var next = 0;
         long progress = 0;
+        long delivered = 0;
         var isCanceled = false;
         foreach (var response in received.Where(response => (response.WatchId == id && !response.Created) || response.WatchId == -1))
         {
@@ -55,6 +56,7 @@ internal sealed class ExpectedEvents(ModelStore model)
                 SkipCompacted(revision.Key);
                 Assert.True(next < expected.Count && expected[next].Key == revision.Key, $"revision {revision.Key} comes out of order, twice, or in pieces");
                 MustEqual([.. expected[next]], [.. revision], request);
+                delivered = revision.Key;
                 next++;
             }
         }
@@ -79,6 +81,7 @@ internal sealed class ExpectedEvents(ModelStore model)
         {
             SkipCompacted(revision + 1);
             Assert.True(revision >= request.StartRevision, "progress below the start revision");
+            Assert.True(revision >= delivered, $"progress {revision} is behind the delivered revision {delivered}");
             Assert.True(next == expected.Count || expected[next].Key > revision, $"progress {revision} overtook revision {(next < expected.Count ? expected[next].Key : 0)}");
             progress = Math.Max(progress, revision);
         }

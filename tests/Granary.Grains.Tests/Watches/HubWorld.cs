@@ -18,12 +18,13 @@ internal sealed class HubWorld : IDisposable
     private bool _isRead;
     private long _cursor = 2;
 
-    public HubWorld(int listedDeletions = int.MaxValue - 1, int changesPerPass = 4, WatchBudget? budget = null)
+    public HubWorld(
+        int listedDeletions = int.MaxValue - 1, int changesPerPass = 4, WatchBudget? budget = null, int revisionBytes = 8 << 20)
     {
         budget ??= new WatchBudget(long.MaxValue);
         _clients = new() { [1] = new HubClient(900, budget), [2] = new HubClient(1 << 20, budget) };
         _store = new ReplicatedModel(listedDeletions);
-        _hub = new WatchHub(position: 1, NoMetrics.Watches, changesPerPass);
+        _hub = new WatchHub(position: 1, NoMetrics.Watches, changesPerPass, revisionBytes);
         _compaction = new PhysicalCompaction(_store.Replica, 2);
         PublishPosition();
     }
@@ -35,6 +36,8 @@ internal sealed class HubWorld : IDisposable
     public bool IsReclaimed => _compaction.IsDone;
 
     public List<WatchResponse> Received(int stream) => _clients[stream].Received;
+
+    public void CheckPins() => _hub.Pins.Check();
 
     public void Do(object action)
     {
@@ -82,11 +85,13 @@ internal sealed class HubWorld : IDisposable
             case EndPassAction when _pass is not null:
                 Do(new ReadPassAction());
                 _hub.FanOut.Complete(_pass);
+                _pass.Dispose();
                 _pass = null;
                 PublishPosition();
                 break;
             case FailPassAction when _pass is not null:
                 _hub.FanOut.Abandon(_pass);
+                _pass.Dispose();
                 _pass = null;
                 break;
             case SkipAction skip:
@@ -116,7 +121,7 @@ internal sealed class HubWorld : IDisposable
         // One more commit, so that a gap at the end is seen.
         _store.Write(new PutRequest { Key = ByteString.CopyFromUtf8("settled") });
         Deliver(int.MaxValue, 0);
-        for (var idle = 0; idle < 2 + WatchSendBuffer.ChecksUntilStalled;)
+        for (var idle = 0; idle < 2;)
         {
             idle++;
             foreach (var stream in _clients.Keys)
@@ -125,15 +130,13 @@ internal sealed class HubWorld : IDisposable
                 {
                     idle = 0;
                 }
-
-                // Withdraws a grant whose watcher is gone.
-                Assert.False(_clients[stream].SendBuffer.CheckProgress());
             }
 
             while (_hub.FanOut.NextPass() is { } pass)
             {
                 pass.Run(_store.Replica);
                 _hub.FanOut.Complete(pass);
+                pass.Dispose();
                 PublishPosition();
                 idle = 0;
             }
@@ -218,6 +221,8 @@ internal sealed class HubWorld : IDisposable
         var isTaken = client.SendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain);
         if (isTaken)
         {
+            var deferred = outgoing.Deferred?.Read(isEncoded: false, CancellationToken.None).ToBlockingEnumerable() ?? [];
+            outgoing.Response.Events.Add(deferred.SelectMany(static chunk => chunk));
             client.Received.Add(outgoing.Response);
         }
 

@@ -11,7 +11,7 @@ public sealed class WatchBudgetTests
 {
     private const int Large = 100_000;
 
-    private readonly WatchBudget _budget = new(maxBytes: Large / 2);
+    private readonly WatchBudget _budget = new(maxBytes: 3 * Large);
 
     [Fact]
     public void A_value_counts_once_for_all_streams_until_the_last_has_written_it()
@@ -29,37 +29,52 @@ public sealed class WatchBudgetTests
     }
 
     [Fact]
-    public void Small_events_pass_while_large_ones_wait_in_line()
+    public void A_stream_leaves_half_of_the_budget_to_the_first_responses_of_others()
     {
-        var (holder, first, second) = (Stream(), Stream(), Stream());
-        Assert.True(holder.TryOffer(Events(Large)));
-        Assert.False(first.TryOffer(Events(Large)));
-        Assert.False(second.TryOffer(Events(Large)));
-        Assert.True(second.TryOffer(Events(100)));
+        var greedy = Stream();
+        Assert.True(greedy.TryOffer(Events(Large)));
+        Assert.False(greedy.TryOffer(Events(Large)));
+        Assert.True(Stream().TryOffer(Events(2 * Large)));
 
-        Drain(holder);
-        Assert.False(holder.TryOffer(Events(Large)));
-        Assert.Equal((true, false), (Drain(first), Drain(second)));
-        Assert.True(first.TryOffer(Events(Large)));
-        first.Close();
-        Assert.Equal((true, false), (Drain(second), Drain(holder)));
+        Drain(greedy);
+        Assert.True(greedy.TryOffer(Events(Large)));
     }
 
     [Fact]
-    public async Task A_stalled_stream_is_evicted_only_when_another_waits()
+    public void A_full_budget_neither_pauses_another_stream_nor_rejects_its_small_events()
     {
-        var (stalled, healthy) = (Stream(), Stream());
-        Assert.True(stalled.TryOffer(Events(Large)));
-        for (var check = 0; check < 2 * WatchSendBuffer.ChecksUntilStalled; check++)
+        var (holder, other) = (Stream(), Stream());
+        Assert.True(holder.TryOffer(Events(3 * Large)));
+
+        Assert.False(other.TryOffer(Events(Large)));
+        Assert.True(other.HasSpace(watchId: 0));
+        Assert.True(other.TryOffer(Events(100)));
+    }
+
+    [Fact]
+    public async Task Only_a_stream_that_holds_scarce_memory_without_any_progress_is_evicted()
+    {
+        var streams = new WatchStreams(NoMetrics.Watches);
+        var (stalled, slow) = (Open(Large), Open(Large));
+        Open(bytes: 100);
+
+        var evicted = 0;
+        for (var round = 0; round < 3; round++)
         {
-            Assert.False(stalled.CheckProgress());
+            evicted += Enumerable.Range(1, WatchStall.ChecksUntilEviction - 1).Sum(_ => streams.EvictStalled());
+            slow.Stall.RecordProgress();
         }
 
-        Assert.False(healthy.TryOffer(Events(Large)));
-        Assert.True(stalled.CheckProgress());
-        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<EtcdException>(() => stalled.Evicted)).Error.Code);
-        Assert.True(Drain(healthy));
-        Assert.True(healthy.TryOffer(Events(Large)));
+        Assert.Equal((1, true, Large), (evicted, stalled.Stall.Evicted.IsFaulted, _budget.Bytes));
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<EtcdException>(() => stalled.Stall.Evicted)).Error.Code);
+
+        WatchSendBuffer Open(int bytes)
+        {
+            var stream = Stream();
+            streams.Open(stream);
+            Assert.True(stream.TryOffer(Events(bytes)));
+            return stream;
+        }
     }
 
     private static OutgoingResponse Events(int valueBytes)
@@ -68,17 +83,12 @@ public sealed class WatchBudgetTests
         return new OutgoingResponse(new WatchResponse { Events = { put } }, valueBytes);
     }
 
-    // Returns whether the hub would be notified.
-    private static bool Drain(WatchSendBuffer stream)
+    private static void Drain(WatchSendBuffer stream)
     {
-        var resumes = false;
-        for (var isTaken = true; isTaken;)
+        while (stream.TryTake(out _, out _, out _))
         {
-            isTaken = stream.TryTake(out _, out _, out var hasSpaceAgain);
-            resumes |= hasSpaceAgain;
+            // Each take releases the previous response.
         }
-
-        return resumes;
     }
 
     private WatchSendBuffer Stream() => new(1 << 20, requiresLeader: false, _budget);

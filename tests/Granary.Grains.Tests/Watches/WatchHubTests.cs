@@ -108,7 +108,7 @@ public sealed class WatchHubTests
             (actions, maxBytes, allowanceBytes) =>
             {
                 var budget = new WatchBudget(maxBytes, allowanceBytes);
-                using var world = new HubWorld(listedDeletions: 3, changesPerPass: 3, budget);
+                using var world = new HubWorld(listedDeletions: 3, changesPerPass: 1 + (maxBytes % 3), budget, revisionBytes: maxBytes);
                 foreach (var action in actions)
                 {
                     world.Do(action);
@@ -116,11 +116,54 @@ public sealed class WatchHubTests
 
                 world.Settle();
                 world.AssertAllDelivered();
-                Assert.Equal((0, false), (budget.Bytes, budget.HasWaiters));
+                Assert.Equal(0, budget.Bytes);
             },
             iter: Tier.Count(quick: 2000, full: 20_000),
             threads: 2,
             print: sample => $"{sample.Item2} {sample.Item3}\n{string.Join('\n', sample.Item1)}");
+
+    [Fact]
+    public void A_stream_gets_its_events_despite_a_compaction_while_another_holds_the_budget_and_never_reads()
+    {
+        using var world = new HubWorld(budget: new WatchBudget(maxBytes: 150_000));
+        foreach (var stream in (int[])[1, 2])
+        {
+            world.Do(new CreateAction(stream, new WatchCreateRequest { Key = Bytes($"{stream}") }));
+            world.Do(new WriteAction(new PutRequest { Key = Bytes($"{stream}"), Value = Bytes(new string('v', 100_000)) }));
+            world.Do(new DeliverAction(1, 0));
+        }
+
+        world.Do(new WriteAction(new PutRequest { Key = Bytes("2") }));
+        world.Do(new CompactAction(0));
+        world.Do(new ReclaimAction(100));
+        world.Do(new BeginPassAction());
+        world.Do(new EndPassAction());
+        world.Do(new DeliverAction(1, 0));
+        world.Do(new ReclaimAction(100));
+        Assert.True(world.IsReclaimed);
+
+        world.Do(new TakeAction(2, 10));
+        var received = world.Received(2).SelectMany(static response => response.Events);
+        Assert.Equal([100_000, 0], received.Select(static put => put.Kv.Value.Length));
+    }
+
+    [Fact]
+    public void A_watcher_whose_client_is_slower_than_the_writers_loses_its_pin()
+    {
+        using var world = new HubWorld(changesPerPass: 1, budget: new WatchBudget(maxBytes: 0, allowanceBytes: 0));
+        var write = new WriteAction(new PutRequest { Key = Bytes("k") });
+        List<object> second = [write, write, new DeliverAction(2, 0), new BeginPassAction(), new EndPassAction(), new TakeAction(1, 9)];
+        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k") }));
+        for (var check = 0; check <= PinningWatchers.ChecksToCatchUp; check++)
+        {
+            second.ForEach(world.Do);
+            Assert.Equal(1, world.PinningCount);
+            world.CheckPins();
+        }
+
+        second.ForEach(world.Do);
+        Assert.Equal(0, world.PinningCount);
+    }
 
     [Theory]
     [InlineData(true)]

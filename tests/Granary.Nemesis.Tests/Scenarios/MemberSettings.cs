@@ -39,6 +39,9 @@ internal sealed class MemberSettings(Scenario scenario, string directory)
         AddIf(IsOn(RangeChurn), "--range-churn-interval=50ms");
         AddIf(IsOn(UnequalSettings), "--store-memory-bytes=32MiB");
         AddIf(IsOn(UnequalSettings), "--watch-stream-buffer-bytes=64KiB");
+
+        // One slow reader can then hold the whole watch budget, and a large revision exceeds it.
+        AddIf(scenario.Has(SlowReaders) && !scenario.Has(ManyWatchers), "--answer-memory-bytes=2MiB");
         if (scenario.Has(SmallHeap))
         {
             server.Variables["DOTNET_GCHeapHardLimit"] = $"{384 << 20:x}";

@@ -31,6 +31,9 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     private readonly Action _onFreed;
     private int _holders = 1;
 
+    // Kept because a large revision is read in many chunks.
+    private Predicate<StoredEvent>? _isFinalAtCompaction;
+
     internal ReplicaView(IStoreSnapshot snapshot, ReplicaState state, KeyCounts counts, QuotaCounters quotas, StorageMetrics metrics, Action onFreed)
     {
         _snapshot = snapshot;
@@ -220,17 +223,23 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
             return Events(from, last);
         }
 
-        // A commit with more changes than this limit contains a bulk deletion, which may have deleted keys that the same commit put.
-        var atCompaction = Events(CompactedRevision, CompactedRevision).Take(MaxChangesOfTxn + 1).ToList();
-        if (atCompaction.Count > MaxChangesOfTxn)
-        {
-            return Events(from.Revision < CompactedRevision ? new EventPosition(CompactedRevision) : from, last)
-                .Where(@event => @event.Revision > CompactedRevision || @event.IsDelete || IsReadable(@event.ChangedKey, @event.Revision));
-        }
+        var isFinal = _isFinalAtCompaction ??= FinalAtCompaction();
+        return Events(from.Revision < CompactedRevision ? new EventPosition(CompactedRevision) : from, last)
+            .Where(change => change.Revision > CompactedRevision || isFinal(change));
 
-        var final = atCompaction.GroupBy(@event => @event.ChangedKey, (_, changes) => changes.Last(), KeyComparer.Instance)
-            .Where(@event => from.Revision < CompactedRevision || @event.Sub >= from.Sub).OrderBy(@event => @event.Sub);
-        return final.Concat(Events(CompactedRevision + 1, last));
+        Predicate<StoredEvent> FinalAtCompaction()
+        {
+            // A commit with more changes than this limit contains a bulk deletion, which may have deleted keys that the same commit put.
+            var changes = Events(CompactedRevision, CompactedRevision).Take(MaxChangesOfTxn + 1).ToList();
+            if (changes.Count > MaxChangesOfTxn)
+            {
+                return change => change.IsDelete || IsReadable(change.ChangedKey, change.Revision);
+            }
+
+            var subsByKey = changes.GroupBy(static change => change.ChangedKey, static change => change.Sub, KeyComparer.Instance);
+            var superseded = subsByKey.SelectMany(static subs => subs.SkipLast(1)).ToHashSet();
+            return change => !superseded.Contains(change.Sub);
+        }
     }
 
     /// <summary>
@@ -293,6 +302,10 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
             _onFreed();
         }
     }
+
+    /// <summary>Returns another reference to this view, which the caller must dispose of.</summary>
+    /// <exception cref="ObjectDisposedException">Its last reference has been released.</exception>
+    public ReplicaView Share() => TryAddReference() ? this : throw new ObjectDisposedException(nameof(ReplicaView));
 
     internal bool TryAddReference()
     {
