@@ -22,7 +22,7 @@ public sealed class ClusterVersionTests
     [InlineData(2, 2, 3, 3, 2)]
     [InlineData(2, 2, 2, 2, 0)]
     [InlineData(3, 3, 3, 3, 3)]
-    [InlineData(4, 1, 0, 0, 0)]
+    [InlineData(5, 1, 0, 0, 0)]
     [InlineData(3, 2, 3, 0, 0)]
     public void A_member_holds_the_version_of_an_existing_cluster_but_not_of_a_new_one(int expected, int current, params int[] published)
     {

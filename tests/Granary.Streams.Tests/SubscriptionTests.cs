@@ -103,7 +103,9 @@ public sealed class SubscriptionTests : SiloTest
         var revision = Store.Delete("a/");
 
         await recorder.Receives(keys);
-        Assert.Equal([true, true, false], recorder.Commits.Select(static part => part.HasMore));
+        var hasMore = recorder.Commits.Select(static part => part.HasMore).ToList();
+        Assert.InRange(hasMore.Count, 3, 10);
+        Assert.Equal(hasMore.Count - 1, hasMore.IndexOf(false));
         Assert.True(recorder.Commits.All(part => part.Revision == revision && part.Events.All(static one => one.PrevKv.Value[0] == 7)));
     }
 

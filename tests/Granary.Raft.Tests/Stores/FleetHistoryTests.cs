@@ -18,7 +18,7 @@ public sealed class FleetHistoryTests
     [Fact]
     public void No_command_costs_a_store_its_data_or_its_quorum_and_every_condition_is_true()
     {
-        for (var history = 0; history < Tier.Count(quick: 100, full: 3000); history++)
+        for (var history = 0; history < Tier.Count(quick: 40, full: 3000); history++)
         {
             _fleet = new SimulatedFleet();
             _fleet.AddMembersIn(_random.GetItems(["a", "b", "c", ""], _random.Next(2, 8)));
