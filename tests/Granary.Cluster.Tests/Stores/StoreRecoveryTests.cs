@@ -115,7 +115,7 @@ public sealed class StoreRecoveryTests : StoreTest
         await Restore("after", Bump + 3);
         Assert.Equal("kept", await Read("after", survivor, "later"));
         Assert.Equal(0, (await Tool.Granary(Cancellation, "backup", "verify", ofStore)).ExitCode);
-        Assert.Contains("a recovery has skipped", (await CreateFrom("skipped", ofStore, "--to-revision=5")).All);
+        Assert.Contains("a recovery has skipped", (await CreateFrom("skipped", ofStore, "--replicas=1", "--to-revision=5")).All);
 
         await survivor.Kill(Cancellation);
         await Stores.Group.StartAll(Cancellation);
