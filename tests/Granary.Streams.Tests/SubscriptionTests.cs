@@ -103,9 +103,7 @@ public sealed class SubscriptionTests : SiloTest
         var revision = Store.Delete("a/");
 
         await recorder.Receives(keys);
-        var hasMore = recorder.Commits.Select(static part => part.HasMore).ToList();
-        Assert.InRange(hasMore.Count, 3, 10);
-        Assert.Equal(hasMore.Count - 1, hasMore.IndexOf(false));
+        Assert.Equal([true, true, true, true, true, false], recorder.Commits.Select(static part => part.HasMore));
         Assert.True(recorder.Commits.All(part => part.Revision == revision && part.Events.All(static one => one.PrevKv.Value[0] == 7)));
     }
 
