@@ -10,8 +10,8 @@ internal sealed record ApiOptions
 
     public required IReadOnlyList<string> AdvertiseClientUrls { get; init; }
 
-    /// <summary>The timeout for a call to the leader.</summary>
-    public required TimeSpan WriteTimeout { get; init; }
+    /// <summary>The time within which a call ends. Only <see cref="Calls.RequestDeadlines"/> reads it.</summary>
+    public required TimeSpan RequestTimeout { get; init; }
 
     /// <summary>The maximum size of a write request.</summary>
     public required int MaxRequestBytes { get; init; }

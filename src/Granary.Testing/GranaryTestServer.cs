@@ -1,3 +1,4 @@
+using Granary.Api.Calls;
 using Granary.Api.Services;
 using Granary.Client;
 using Granary.Client.Connections;
@@ -87,8 +88,15 @@ public sealed class GranaryTestServer : IAsyncDisposable
     public async Task WaitForExpiredLeasesAsync(CancellationToken cancellationToken = default)
     {
         var leases = Services.GetRequiredService<LeaseService>();
-        while ((await leases.Remaining(Caller.Server, cancellationToken).ConfigureAwait(false)).Any(static lease => lease.Remaining <= TimeSpan.Zero))
+        var deadlines = Services.GetRequiredService<RequestDeadlines>();
+        while (true)
         {
+            var all = await deadlines.Run(deadline => leases.Remaining(Caller.Server, deadline), cancellationToken).ConfigureAwait(false);
+            if (all.All(static lease => lease.Remaining > TimeSpan.Zero))
+            {
+                return;
+            }
+
             await Task.Delay(PollInterval, cancellationToken).ConfigureAwait(false);
         }
     }

@@ -9,7 +9,7 @@ public sealed class AvailabilityCheckerTests
 {
     private static readonly Call Reset = Failed(21, "connection reset");
     private static readonly Call EarlyTimeout = Failed(21, "etcdserver: request timed out");
-    private static readonly Call Timeout = Failed(27, "etcdserver: request timed out");
+    private static readonly Call Timeout = Failed(27, "etcdserver: request timed out") with { Start = TimeSpan.FromSeconds(13) };
 
     [Fact]
     public void The_loss_of_another_member_justifies_no_failure() =>
@@ -115,6 +115,16 @@ public sealed class AvailabilityCheckerTests
     {
         Assert.True(IsJustified(Written(20, 45), Of("a", Paused, 21, 30)));
         Assert.False(IsJustified(Written(20, 45), Of("a", CutOff, 0, 50)));
+    }
+
+    [Fact]
+    public void Only_long_work_may_wait_for_a_slow_disk()
+    {
+        var revocation = Written(20, 45) with { Operation = new Operation.Revoke(1) };
+        var stall = Of("b", CutOff, 21, 44) with { Cause = OutageCause.Disk };
+        Assert.True(IsJustified(revocation, stall));
+        Assert.False(IsJustified(revocation, stall with { Cause = OutageCause.Isolation }));
+        Assert.False(IsJustified(Written(20, 45), stall));
     }
 
     [Fact]

@@ -7,7 +7,10 @@ internal static class Bounds
     public const long MemoryBytes = 512 << 20;
 
     /// <summary>A call ends within this time, not counting the time for which its member is paused.</summary>
-    public static readonly TimeSpan Call = TimeSpan.FromSeconds(20);
+    public static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(14);
+
+    /// <summary>The same as the load observes it, on CPUs that it shares with the members.</summary>
+    public static readonly TimeSpan Call = RequestTimeout + TimeSpan.FromSeconds(3);
 
     /// <summary>A watch at a healthy member delivers an event within this time after the write was acknowledged.</summary>
     public static readonly TimeSpan Delivery = TimeSpan.FromSeconds(10);

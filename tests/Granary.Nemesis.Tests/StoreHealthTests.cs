@@ -58,7 +58,8 @@ public sealed class StoreHealthTests
 
     private static bool IsJustified(string error, Placement[] placements, params Outage[] outages)
     {
-        var call = new Call(1, new Operation.Delete("k"), TimeSpan.FromSeconds(20), TimeSpan.MaxValue, Answer: null)
+        var start = TimeSpan.FromSeconds(error == Timeout ? 13 : 20);
+        var call = new Call(1, new Operation.Delete("k"), start, TimeSpan.MaxValue, Answer: null)
         {
             Failure = new Failure("a", TimeSpan.FromSeconds(27), StatusCode.Unavailable, error),
         };

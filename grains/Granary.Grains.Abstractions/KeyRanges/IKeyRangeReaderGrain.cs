@@ -8,15 +8,15 @@ namespace Granary.Grains.KeyRanges;
 [Alias("Granary.IKeyRangeReaderGrain")]
 public interface IKeyRangeReaderGrain : IGrainWithIntegerKey
 {
-    /// <summary>
-    /// Returns the response, or null if it is large and the budget is exhausted. The caller then waits for its reservation and retries.
-    /// </summary>
+    /// <summary>Evaluates a range on one state.</summary>
+    /// <exception cref="Mvcc.Errors.RetryException">The response is large, and the budget has no memory for it.</exception>
     /// <param name="request">The request, already validated.</param>
     /// <param name="caller">The caller, who must be allowed to read the whole range.</param>
     /// <param name="reservation">The reservation for a response that may be large. Without one, the response's size is not checked.</param>
     /// <param name="cancellationToken">Cancels the scan.</param>
     [Alias("Range")]
-    ValueTask<RangeResponse?> Range(RangeRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
+    ValueTask<RangeResponse> Range(
+        RangeRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
 
     /// <summary>Returns the next key-values of a range in key order, at the request's revision.</summary>
     /// <param name="request">Key, end, revision and keys_only are used.</param>
@@ -31,9 +31,11 @@ public interface IKeyRangeReaderGrain : IGrainWithIntegerKey
     /// Evaluates a txn that contains only range operations, on one state. The response and the reservation work as in <see cref="Range"/>.
     /// </summary>
     [Alias("Txn")]
-    ValueTask<TxnResponse?> Txn(TxnRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
+    ValueTask<TxnResponse> Txn(
+        TxnRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
 
     /// <summary>Returns the keys attached to a lease, in key order. The response and the reservation work as in <see cref="Range"/>.</summary>
     [Alias("AttachedKeys")]
-    ValueTask<IReadOnlyList<ByteString>?> AttachedKeys(long lease, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
+    ValueTask<IReadOnlyList<ByteString>> AttachedKeys(
+        long lease, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
 }

@@ -22,11 +22,13 @@ public interface IKeyspaceGrain : IGrainWithStringKey
 
     /// <inheritdoc cref="IRangeWriter.DeleteRange"/>
     [Alias("DeleteRange")]
-    ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
+    ValueTask<DeleteRangeResponse> DeleteRange(
+        DeleteRangeRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
 
     /// <inheritdoc cref="IRangeWriter.Txn"/>
     [Alias("Txn")]
-    ValueTask<TxnResponse?> Txn(TxnRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
+    ValueTask<TxnResponse> Txn(
+        TxnRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
 
     /// <summary>Revokes a lease and deletes its keys at one revision, whichever ranges they are in.</summary>
     [Alias("Revoke")]

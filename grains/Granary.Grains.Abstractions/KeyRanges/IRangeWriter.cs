@@ -17,15 +17,16 @@ public interface IRangeWriter
     /// <param name="caller">The caller that makes the request.</param>
     /// <param name="reservation">The reservation for a response that may be large, if the caller is on this silo.</param>
     /// <param name="cancellationToken">A token that cancels the call.</param>
-    /// <returns>Null if the budget has no memory for the response. Nothing was written; the caller waits for its reservation and
-    /// retries.</returns>
+    /// <exception cref="Mvcc.Errors.RetryException">The budget has no memory for the response. Nothing was written.</exception>
     [Alias("DeleteRange")]
-    ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
+    ValueTask<DeleteRangeResponse> DeleteRange(
+        DeleteRangeRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
 
     /// <summary>Executes a txn.</summary>
     /// <inheritdoc cref="DeleteRange"/>
     [Alias("Txn")]
-    ValueTask<TxnResponse?> Txn(TxnRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
+    ValueTask<TxnResponse> Txn(
+        TxnRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
 
     /// <summary>Grants a lease. Any range can do so, because the log detects a conflicting grant from another range.</summary>
     [Alias("Grant")]

@@ -78,7 +78,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
         _isDeactivating = true;
         FailIfStopping(reason);
-        _bulkDeletions.Stop(_retirement is null ? new EtcdException(EtcdError.Stopped) : new RangeMovedException());
+        _bulkDeletions.Stop(_retirement is null ? new EtcdException(EtcdError.Stopped) : new RetryException(RetryReason.RangesChanged));
         _latches.FailAll(new EtcdException(EtcdError.Stopped));
 
         try
@@ -103,10 +103,12 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
     public ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) => _writer.Put(request, caller, cancellationToken);
 
-    public ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+    public ValueTask<DeleteRangeResponse> DeleteRange(
+        DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         _writer.DeleteRange(request, caller, reservation, cancellationToken);
 
-    public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+    public ValueTask<TxnResponse> Txn(
+        TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         _writer.Txn(request, caller, reservation, cancellationToken);
 
     public ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken) =>

@@ -34,12 +34,6 @@ public sealed record KeyRangeOptions
     /// <summary>How long a write to several ranges may hold some of them while it waits for the next one.</summary>
     public TimeSpan LatchLifetime { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a write to several ranges waits for all of them. On a slow disk, each range can take several flushes.</summary>
-    public TimeSpan MaxLatchWait { get; init; } = TimeSpan.FromSeconds(10);
-
-    /// <summary>How long a write waits for the usage of a quota to be counted, or to fall after a bulk deletion.</summary>
-    public TimeSpan MaxUsageWait { get; init; } = TimeSpan.FromSeconds(10);
-
     /// <summary>The maximum number of queued long scans. Further ones fail with "too many requests".</summary>
     public int MaxWaitingScans { get; init; } = 1000;
 

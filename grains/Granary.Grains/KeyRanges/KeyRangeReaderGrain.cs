@@ -30,7 +30,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
     // The entries of one stream chunk that are scanned within the grain's turn.
     private const int EntriesPerTurn = 4096;
 
-    public async ValueTask<RangeResponse?> Range(
+    public async ValueTask<RangeResponse> Range(
         RangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
@@ -42,11 +42,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         var response = first.IsComplete
             ? evaluation.Response()
             : await Scan(() => Finish(evaluation, reservation, cancellationToken), cancellationToken);
-        if (response is not null)
-        {
-            metrics.CountRange(start);
-        }
-
+        metrics.CountRange(start);
         return response;
     }
 
@@ -60,30 +56,25 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         return first.IsComplete ? evaluation.Chunk() : await Scan(() => Finish(evaluation, cancellationToken), cancellationToken);
     }
 
-    public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    public ValueTask<TxnResponse> Txn(
+        TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         using var span = GrainTrace.StartWork("evaluate", GrainTrace.Caller());
         return IsShort(request) ? new(Evaluate()) : new(Scan(Evaluate, cancellationToken));
 
-        TxnResponse? Evaluate()
+        TxnResponse Evaluate()
         {
-            try
-            {
-                using var view = replica.View();
-                EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
-                var response = new BatchEvaluation(view) { OnRead = reservation?.NewCounter() }.Txn(request, cancellationToken);
-                metrics.Txns.Add(1);
-                reservation?.EndReading();
-                return response;
-            }
-            catch (BudgetExhaustedException)
-            {
-                return null;
-            }
+            using var view = replica.View();
+            EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
+            var response = new BatchEvaluation(view) { OnRead = reservation?.NewCounter() }.Txn(request, cancellationToken);
+            metrics.Txns.Add(1);
+            reservation?.EndReading();
+            return response;
         }
     }
 
-    public ValueTask<IReadOnlyList<ByteString>?> AttachedKeys(long lease, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+    public ValueTask<IReadOnlyList<ByteString>> AttachedKeys(
+        long lease, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         new(Scan(
             () =>
             {
@@ -94,31 +85,21 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
                 foreach (var key in view.Attached(lease, cancellationToken))
                 {
                     bytes += key.Length + KeyOverheadBytes;
-                    if (reservation?.TryGrowTo(bytes) is false)
-                    {
-                        return null;
-                    }
-
+                    reservation?.Reserve(bytes);
                     keys.Add(key);
                 }
 
                 reservation?.EndReading();
-                return (IReadOnlyList<ByteString>?)keys;
+                return (IReadOnlyList<ByteString>)keys;
             },
             cancellationToken));
 
-    // Returns null if the budget has no memory for the response.
-    private static RangeResponse? Finish(RangeEvaluation evaluation, ResponseReservation? reservation, CancellationToken cancellationToken)
+    private static RangeResponse Finish(RangeEvaluation evaluation, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         do
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if ((evaluation.LargePageBytes is { } expected && reservation?.TryTake(expected) is false)
-                || reservation?.TryGrowTo(evaluation.Bytes) is false)
-            {
-                return null;
-            }
-
+            reservation?.Reserve(evaluation.Bytes, evaluation.LargePageBytes);
             if (reservation is { IsTaken: true, EncodedKeyValues: { } keyValues })
             {
                 evaluation.WriteTo(keyValues);

@@ -26,23 +26,25 @@ internal sealed class KeyspaceGrain(
     private CrossRangeWrites Writes => field ??= new CrossRangeWrites(this.GetGrainId(), replica, log, NewLatch, options, metrics);
 
     public async ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
-        (PutResponse)(await Write(request, caller, null, cancellationToken))!;
+        (PutResponse)await Write(request, caller, null, cancellationToken);
 
-    public async ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
-        (DeleteRangeResponse?)await Write(request, caller, reservation, cancellationToken);
+    public async ValueTask<DeleteRangeResponse> DeleteRange(
+        DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+        (DeleteRangeResponse)await Write(request, caller, reservation, cancellationToken);
 
-    public async ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    public async ValueTask<TxnResponse> Txn(
+        TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
-        var response = (TxnResponse?)await Write(request, caller, reservation, cancellationToken);
-        metrics.Txns.Add(response is null ? 0 : 1);
+        var response = (TxnResponse)await Write(request, caller, reservation, cancellationToken);
+        metrics.Txns.Add(1);
         return response;
     }
 
     public async ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken) =>
-        (LeaseGrantResponse)(await Write(request, caller, null, cancellationToken))!;
+        (LeaseGrantResponse)await Write(request, caller, null, cancellationToken);
 
     public async ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, Caller caller, CancellationToken cancellationToken) =>
-        (LeaseRevokeResponse)(await Write(request, caller, null, cancellationToken))!;
+        (LeaseRevokeResponse)await Write(request, caller, null, cancellationToken);
 
     public async ValueTask<CompactionResponse> Compact(CompactionRequest request, Caller caller, CancellationToken cancellationToken)
     {
@@ -99,21 +101,25 @@ internal sealed class KeyspaceGrain(
         forwarded.RejectDuplicate();
         await log.ConfirmLeadership(cancellationToken);
         var change = new RangeChange(key, isSplit, isAutomatic);
-        await using var latch = NewLatch();
-        try
+        while (true)
         {
-            await latch.Acquire(view => view.State.Ranges!.PositionsOf(change));
-        }
-        catch (RangeMovedException)
-        {
-            throw new EtcdException(EtcdError.Timeout);
-        }
+            cancellationToken.ThrowIfCancellationRequested();
+            await using var latch = NewLatch();
+            try
+            {
+                await latch.Acquire(view => view.State.Ranges!.PositionsOf(change), () => cancellationToken.IsCancellationRequested);
+            }
+            catch (RetryException)
+            {
+                continue;
+            }
 
-        cancellationToken.ThrowIfCancellationRequested();
-        await log.Administer(new RangeChangeRecord(change), caller);
-        var state = replica.State;
-        (isSplit ? metrics.Splits : metrics.Merges).Add(state.Ranges!.Contains(latch.Ranges) ? 0 : 1);
-        return state.AppliedIndex;
+            cancellationToken.ThrowIfCancellationRequested();
+            await log.Administer(new RangeChangeRecord(change), caller);
+            var state = replica.State;
+            (isSplit ? metrics.Splits : metrics.Merges).Add(state.Ranges!.Contains(latch.Ranges) ? 0 : 1);
+            return state.AppliedIndex;
+        }
     }
 
     public async ValueTask<long> Fence(Caller caller)
@@ -122,7 +128,8 @@ internal sealed class KeyspaceGrain(
         return replica.State.AppliedIndex;
     }
 
-    private async Task<IMessage?> Write(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    private async Task<IMessage> Write(
+        IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         forwarded.RejectDuplicate();
         await log.Admit(request, cancellationToken);

@@ -1,9 +1,9 @@
 using System.Diagnostics.Metrics;
 using Google.Protobuf;
 using Granary.Grains.KeyRanges.Batches;
-using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
@@ -16,7 +16,7 @@ namespace Granary.Grains.KeyRanges;
 /// </summary>
 internal sealed class LocalRangeWriter(
     IKeyRangeGrain grain, IKeyspaceGrain keyspace, WriteQueue queue, Replica replica, ICommitLog log, ForwardedWrites forwarded,
-    KeyRangeMetrics metrics, TimeProvider time) : IRangeWriter
+    KeyRangeMetrics metrics) : IRangeWriter
 {
     private readonly GrainId _grainId = grain.GetGrainId();
     private volatile Action? _wakeActivation;
@@ -29,19 +29,21 @@ internal sealed class LocalRangeWriter(
     public void Attach(Action wake) => _wakeActivation = wake;
 
     public ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
-        Write<PutResponse>(request, caller, request.Key.Length + request.Value.Length, cancellationToken)!;
+        Write<PutResponse>(request, caller, request.Key.Length + request.Value.Length, cancellationToken);
 
-    public ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+    public ValueTask<DeleteRangeResponse> DeleteRange(
+        DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         Write<DeleteRangeResponse>(request, caller, request.Key.Length + request.RangeEnd.Length, cancellationToken, reservation: reservation);
 
-    public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+    public ValueTask<TxnResponse> Txn(
+        TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         Write<TxnResponse>(request, caller, request.CalculateSize(), cancellationToken, metrics.Txns, reservation);
 
     public ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken) =>
-        Write<LeaseGrantResponse>(request, caller, request.CalculateSize(), cancellationToken)!;
+        Write<LeaseGrantResponse>(request, caller, request.CalculateSize(), cancellationToken);
 
     public ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, Caller caller, CancellationToken cancellationToken) =>
-        Write<LeaseRevokeResponse>(request, caller, request.CalculateSize(), cancellationToken)!;
+        Write<LeaseRevokeResponse>(request, caller, request.CalculateSize(), cancellationToken);
 
     /// <summary>Leaves the queued writes to the grain's next activation.</summary>
     public void Detach()
@@ -54,8 +56,7 @@ internal sealed class LocalRangeWriter(
         }
     }
 
-    /// <summary>Executes a write. Returns null, and writes nothing, if the budget has no memory for its response.</summary>
-    private async ValueTask<T?> Write<T>(
+    private async ValueTask<T> Write<T>(
         IMessage request, Caller caller, int sizeBytes, CancellationToken cancellationToken, Counter<long>? completed = null, ResponseReservation? reservation = null)
         where T : class, IMessage
     {
@@ -63,7 +64,6 @@ internal sealed class LocalRangeWriter(
         await log.Admit(request, cancellationToken);
         ReplacedVersions.Preload(replica, request);
         using var write = new PendingWrite(request, caller, sizeBytes, _grainId, metrics, cancellationToken, reservation);
-        var queuedAt = time.GetTimestamp();
         metrics.ActiveCalls.Add(1);
         try
         {
@@ -76,15 +76,9 @@ internal sealed class LocalRangeWriter(
             completed?.Add(1);
             return (T)response;
         }
-        catch (BudgetExhaustedException)
+        catch (RetryException retry) when (retry.Reason != RetryReason.NoMemory)
         {
-            return null;
-        }
-        catch (Exception exception) when (PendingWrite.MustRetry(exception))
-        {
-            // The evaluation of a bulk deletion does not count as waiting.
-            ReroutedWrites.Tag(write.IsBulkDeletion ? time.GetTimestamp() : queuedAt);
-            return (T?)await PassOn(request, caller, reservation, cancellationToken);
+            return (T)await PassOn(request, caller, reservation, cancellationToken);
         }
         finally
         {
@@ -93,7 +87,8 @@ internal sealed class LocalRangeWriter(
     }
 
     // The keyspace grain latches whichever ranges own the keys by then, so further splits and merges cannot starve the write.
-    private async Task<IMessage?> PassOn(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    private async Task<IMessage> PassOn(
+        IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         metrics.Rerouted.Add(1);
 

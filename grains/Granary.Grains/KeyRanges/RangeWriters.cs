@@ -38,6 +38,5 @@ public sealed class RangeWriters(
         replica,
         log,
         forwarded,
-        metrics,
-        options.Time);
+        metrics);
 }

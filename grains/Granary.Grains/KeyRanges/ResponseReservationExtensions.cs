@@ -36,36 +36,26 @@ public static class ResponseReservationExtensions
         /// <exception cref="OperationCanceledException">The caller canceled the request.</exception>
         public Task Take(CancellationToken cancellationToken) => BudgetOf(reservation).WaitForAdmission(reservation, cancellationToken);
 
-        /// <summary>
-        /// Reports the response's size so far. Returns false if it is large and the budget is exhausted. The partial response must then be discarded
-        /// while the caller waits (<c>Take</c>), and read again from scratch.
-        /// </summary>
+        /// <summary>Reports the response's size so far, and admits it to the budget if it has become large.</summary>
+        /// <param name="bytes">The size so far.</param>
+        /// <param name="expectedBytes">The estimated size of a page that will be large.</param>
+        /// <exception cref="RetryException">The budget is exhausted. The caller waits (<c>Take</c>), and reads from scratch.</exception>
         /// <exception cref="OperationCanceledException">The response is no longer needed.</exception>
-        public bool TryGrowTo(long bytes)
+        public void Reserve(long bytes, long? expectedBytes = null)
         {
-            if (bytes > ResponseBudget.SmallBytes && !reservation.TryTake())
+            if ((expectedBytes is not null || bytes > ResponseBudget.SmallBytes) && !reservation.TryTake(expectedBytes))
             {
-                return false;
+                throw new RetryException(RetryReason.NoMemory);
             }
 
             reservation.GrowTo(bytes);
-            return true;
         }
 
-        /// <summary>
-        /// Creates a callback for one read of the response, which receives the size of each additional part. It throws a
-        /// <see cref="BudgetExhaustedException"/> where <c>TryGrowTo</c> returns false.
-        /// </summary>
+        /// <summary>Creates a callback for one read of the response, which passes each additional part to <c>Reserve</c>.</summary>
         public Action<long> NewCounter()
         {
             var bytes = 0L;
-            return more =>
-            {
-                if (!reservation.TryGrowTo(bytes += more))
-                {
-                    throw new BudgetExhaustedException();
-                }
-            };
+            return more => reservation.Reserve(bytes += more);
         }
 
         /// <summary>Reports the response's size so far.</summary>

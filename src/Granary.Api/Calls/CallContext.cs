@@ -32,10 +32,13 @@ internal abstract class CallContext(string method)
 
     public string Method => method;
 
-    /// <summary>Canceled when the deadline passes or the caller cancels or disconnects.</summary>
+    /// <summary>Canceled when the caller's deadline passes or the caller cancels or disconnects.</summary>
     public abstract CancellationToken CancellationToken { get; }
 
-    /// <summary>Whether the deadline has passed. It distinguishes the causes of a cancellation.</summary>
+    /// <summary>Adds the server's request timeout to <see cref="CancellationToken"/>. The pipeline sets it before a service runs.</summary>
+    public RequestDeadline Deadline { get; set; } = null!;
+
+    /// <summary>Whether the caller's deadline has passed. It distinguishes the causes of a cancellation.</summary>
     public abstract bool IsPastDeadline { get; }
 
     /// <summary>Whether the transport has already told the caller that the deadline was exceeded, whatever the service returns.</summary>

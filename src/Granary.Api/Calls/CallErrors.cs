@@ -26,6 +26,9 @@ internal sealed partial class CallErrors(LongRunningCalls longRunning, ILogger<C
             case EtcdException etcd:
                 return hidesStatusCode && etcd.Error.Code != StatusCode.Unavailable ? Of(StatusCode.Unknown, etcd.Error.Text) : etcd;
 
+            case RequestExpiredException expired:
+                return new EtcdException(EtcdError.Timeout, expired.OutcomeUnknown);
+
             // Fail immediately, so that the client tries another member, or reconnects from the revision that it has reached.
             case OperationCanceledException and not CallerDisconnectedException
                 when !call.CancellationToken.IsCancellationRequested && longRunning.IsEnding(call):

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -12,8 +13,8 @@ namespace Granary.Api.Health;
 
 /// <summary>Determines this server's health: its alarms, and whether it can read and write.</summary>
 internal sealed class HealthProbe(
-    Replica replica, ICommitLog log, ILeadership leadership, Alarms alarms, Keyspace keyspace, ApiOptions options,
-    IHostApplicationLifetime lifetime, TimeProvider time) : IHealthProbe
+    Replica replica, ICommitLog log, ILeadership leadership, Alarms alarms, Keyspace keyspace, RequestDeadlines deadlines,
+    ApiOptions options, IHostApplicationLifetime lifetime, TimeProvider time) : IHealthProbe
 {
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
@@ -60,7 +61,8 @@ internal sealed class HealthProbe(
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
-            await keyspace.Range(new RangeRequest { Key = ProbedKey, RangeEnd = AfterProbedKey, Serializable = serializable, Limit = 1 }, Caller.Server, either.Token);
+            var request = new RangeRequest { Key = ProbedKey, RangeEnd = AfterProbedKey, Serializable = serializable, Limit = 1 };
+            await deadlines.Run(deadline => keyspace.Range(request, Caller.Server, deadline), either.Token);
             return null;
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)

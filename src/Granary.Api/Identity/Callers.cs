@@ -18,7 +18,7 @@ internal sealed class Callers(Replica replica, ITokens tokens, ILeadership leade
     /// </summary>
     /// <returns>Null if there is nothing to wait for; otherwise a task that never fails.</returns>
     public Task? Identify(CallContext call, IMessage? request) =>
-        MayHaveMissedAuthEnable(call) ? CatchUp(call.CancellationToken)
+        MayHaveMissedAuthEnable(call) ? CatchUp(call.Deadline)
         : replica.State.Auth.IsEnabled || request is WhoAmIRequest ? external?.Identify(call, request as AuthenticateRequest)
         : null;
 
@@ -69,8 +69,8 @@ internal sealed class Callers(Replica replica, ITokens tokens, ILeadership leade
         leadership.IsCluster && replica.State is { Auth.IsEnabled: false } state && SimpleTokens.IndexOf(call.Token) > state.AppliedIndex;
 
     // It does not wait for the token's own index, which a restored cluster may never reach.
-    private async Task CatchUp(CancellationToken cancellationToken) =>
-        await barrier.Pass(cancellationToken).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    private async Task CatchUp(RequestDeadline deadline) =>
+        await barrier.Pass(deadline).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     // Null if the token is invalid.
     private Caller? Find(CallContext call)

@@ -20,4 +20,7 @@ internal enum MethodRules
 
     /// <summary>The stream has no end of its own, so it must not outlast an identity provider's token.</summary>
     EndsWithToken = 16,
+
+    /// <summary>The request timeout ends when the service starts, because the method waits or works for as long as it needs.</summary>
+    Unlimited = 32,
 }

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Google.Protobuf.Collections;
+using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Api.Usage;
 using Granary.Mvcc.Auth;
@@ -15,7 +16,8 @@ namespace Granary.Api.Pipeline;
 /// disarmed. Neither side of the comparison is this member's alone: the size is that of the data, and the quota that of the cluster.
 /// </summary>
 internal sealed partial class Quota(
-    Replica replica, ClusterQuota cluster, ReadBarrier barrier, Alarms alarms, LocalMember member, TimeProvider time, ILogger<Quota> logger)
+    Replica replica, ClusterQuota cluster, ReadBarrier barrier, Alarms alarms, LocalMember member, RequestDeadlines deadlines,
+    TimeProvider time, ILogger<Quota> logger)
 {
     // The estimated overhead of a key-value, and the estimated size of a lease.
     private const int KeyValueBytes = 256;
@@ -64,11 +66,11 @@ internal sealed partial class Quota(
     /// larger quota.
     /// </summary>
     /// <exception cref="EtcdException">The store is full.</exception>
-    public async Task AdmitOrRaiseAlarm(long cost, CancellationToken cancellationToken)
+    public async Task AdmitOrRaiseAlarm(long cost, RequestDeadline deadline)
     {
         if (!replica.State.HasAlarm(AlarmType.Nospace))
         {
-            await barrier.Pass(cancellationToken);
+            await barrier.Pass(deadline);
             await cluster.Refresh();
             if (TryAdmit(cost))
             {
@@ -78,14 +80,15 @@ internal sealed partial class Quota(
             // The other members may know a larger quota of a voter that is down, and must keep accepting writes.
             if (cluster.IsComplete)
             {
-                await RaiseAlarm();
+                // The alarm is the server's own write, which the caller must not cancel.
+                await deadlines.Run(RaiseAlarm, CancellationToken.None);
             }
         }
 
         throw new EtcdException(EtcdError.NoSpace);
     }
 
-    private async Task RaiseAlarm()
+    private async ValueTask RaiseAlarm(RequestDeadline deadline)
     {
         if (!replica.State.HasAlarm(AlarmType.Nospace) && Interlocked.Exchange(ref _isRaising, true) is false)
         {
@@ -93,7 +96,7 @@ internal sealed partial class Quota(
             {
                 var inUseBytes = replica.Sizes.InUseBytes(replica.Store.SizeBytes);
                 Log.Exceeded(logger, inUseBytes, cluster.ReportedBytes, LargestPrefixes.Describe(replica.Sizes));
-                await alarms.Raise(member.Id, AlarmType.Nospace, Caller.Server);
+                await alarms.Raise(member.Id, AlarmType.Nospace, Caller.Server, deadline);
             }
             finally
             {

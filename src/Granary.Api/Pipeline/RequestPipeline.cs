@@ -17,7 +17,10 @@ namespace Granary.Api.Pipeline;
 /// The chain that every call passes on its way to a service, whichever adapter received it: metrics, tracing, sampling, audit, the learner check, the leader
 /// check, the user's rate, the quota and error mapping. A rule that applies to all calls belongs in <see cref="Run"/> and nowhere else.
 /// </summary>
-/// <remarks>No method throws. An adapter only encodes the response or the failure for its transport.</remarks>
+/// <remarks>
+/// No method throws. An adapter only encodes the response or the failure for its transport. A call gets its response when its
+/// <see cref="RequestDeadline"/> is canceled, even if the service has not returned yet.
+/// </remarks>
 internal sealed class RequestPipeline(
     RpcMetrics metrics,
     RpcSpans spans,
@@ -26,6 +29,7 @@ internal sealed class RequestPipeline(
     CallAudit audit,
     ILeadership leadership,
     ApiOptions options,
+    RequestDeadlines deadlines,
     UserRates rates,
     Quota quota,
     Callers callers,
@@ -59,9 +63,16 @@ internal sealed class RequestPipeline(
 
     private ValueTask<CallResult<T>> Start<T>(
         CallContext call, IMessage? request, MethodRules rules, Func<IMessage, CallContext, ValueTask<T>> serve) =>
-        callers.Identify(call, request) is { } identifying
+        Begin(call, request) is { } identifying
             ? StartAfter(identifying, call, request, rules, serve)
             : Run(call, request, rules, audit.Begin(call, request), serve);
+
+    // Starts the clock, which Run stops. Returns the wait for the caller's identity, if there is one.
+    private Task? Begin(CallContext call, IMessage? request)
+    {
+        call.Deadline = deadlines.Start(call.CancellationToken);
+        return callers.Identify(call, request);
+    }
 
     private async ValueTask<CallResult<T>> StartAfter<T>(
         Task identifying, CallContext call, IMessage? request, MethodRules rules, Func<IMessage, CallContext, ValueTask<T>> serve)
@@ -73,7 +84,7 @@ internal sealed class RequestPipeline(
     private async Task<EtcdException?> Stream(
         RpcMethod method, IMessage? request, IResponseStream<IMessage> responses, CallContext call, Func<IResponseStream<IMessage>, Task> serve)
     {
-        if (callers.Identify(call, request) is { } identifying)
+        if (Begin(call, request) is { } identifying)
         {
             await identifying;
         }
@@ -85,7 +96,7 @@ internal sealed class RequestPipeline(
 
         var audited = audit.Begin(call, request);
         var metered = metrics.Find(method.Path)!.Metered(responses);
-        var result = await Run(call, request, method.Rules, audited, async (_, _) =>
+        var result = await Run(call, request, method.Rules | MethodRules.Unlimited, audited, async (_, _) =>
         {
             await serve(audited?.Observe(metered) ?? metered);
             return true;
@@ -97,6 +108,7 @@ internal sealed class RequestPipeline(
     private async ValueTask<CallResult<T>> Run<T>(
         CallContext call, IMessage? request, MethodRules rules, AuditedCall? audited, Func<IMessage, CallContext, ValueTask<T>> serve)
     {
+        using var deadline = call.Deadline;
         var start = Stopwatch.GetTimestamp();
         var counters = metrics.CountStart(call.Method, call.ClientVersion);
         var span = counters is null ? null : spans.Start(call, request);
@@ -107,7 +119,7 @@ internal sealed class RequestPipeline(
         {
             failure = new EtcdException(LearnerError(call.ClientVersion));
         }
-        else if (!leadership.IsLeaderAlive && call.RequiresLeader && !await leadership.WaitForFailover(call.CancellationToken))
+        else if (!leadership.IsLeaderAlive && call.RequiresLeader && !await leadership.WaitForFailover(deadline.Token))
         {
             // etcd's Go client does not retry a watch after this error, so a failover alone must not cause it.
             failure = new EtcdException(EtcdError.NoLeader);
@@ -127,14 +139,23 @@ internal sealed class RequestPipeline(
                 // A caller that the service will reject must not raise the alarm.
                 if (!quota.TryAdmit(Quota.CostOf(request)) && callers.IsUser(call))
                 {
-                    await quota.AdmitOrRaiseAlarm(Quota.CostOf(request), call.CancellationToken);
+                    await quota.AdmitOrRaiseAlarm(Quota.CostOf(request), deadline).WaitAsync(deadline.Token);
                 }
 
-                response = await serve(request!, call);
+                if (rules.HasFlag(MethodRules.Unlimited))
+                {
+                    deadline.Stop();
+                    response = await serve(request!, call);
+                }
+                else
+                {
+                    var serving = serve(request!, call);
+                    response = serving.IsCompleted ? await serving : await serving.AsTask().WaitAsync(deadline.Token);
+                }
             }
             catch (Exception exception)
             {
-                failure = errors.Map(exception, call, rules.HasFlag(MethodRules.HidesStatusCode));
+                failure = errors.Map(deadline.Explain(exception), call, rules.HasFlag(MethodRules.HidesStatusCode));
             }
         }
 

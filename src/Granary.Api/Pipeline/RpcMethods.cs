@@ -46,10 +46,12 @@ internal sealed class RpcMethods
             Unary<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>(Lease.Descriptor, "LeaseTimeToLive", lease.LeaseTimeToLive),
             Unary<LeaseLeasesRequest, LeaseLeasesResponse>(Lease.Descriptor, "LeaseLeases", lease.LeaseLeases),
 
-            Unary<LockRequest, LockResponse>(Protos.Concurrency.Lock.Descriptor, "Lock", locks.Lock, MethodRules.HidesStatusCode),
+            Unary<LockRequest, LockResponse>(
+                Protos.Concurrency.Lock.Descriptor, "Lock", locks.Lock, MethodRules.HidesStatusCode | MethodRules.Unlimited),
             Unary<UnlockRequest, UnlockResponse>(Protos.Concurrency.Lock.Descriptor, "Unlock", locks.Unlock, MethodRules.HidesStatusCode),
 
-            Unary<CampaignRequest, CampaignResponse>(Election.Descriptor, "Campaign", election.Campaign, MethodRules.HidesStatusCode),
+            Unary<CampaignRequest, CampaignResponse>(
+                Election.Descriptor, "Campaign", election.Campaign, MethodRules.HidesStatusCode | MethodRules.Unlimited),
             Unary<ProclaimRequest, ProclaimResponse>(Election.Descriptor, "Proclaim", election.Proclaim, MethodRules.HidesStatusCode),
             Unary<LeaderRequest, LeaderResponse>(Election.Descriptor, "Leader", election.Leader, MethodRules.HidesStatusCode),
             ServerStream<LeaderRequest, LeaderResponse>(
@@ -59,10 +61,12 @@ internal sealed class RpcMethods
             Unary<StatusRequest, StatusResponse>(Maintenance.Descriptor, "Status", maintenance.Status, MethodRules.OnLearner),
             ServerStream<SnapshotRequest, SnapshotResponse>(Maintenance.Descriptor, "Snapshot", maintenance.Snapshot, MethodRules.OnLearner),
             Unary<AlarmRequest, AlarmResponse>(Maintenance.Descriptor, "Alarm", maintenance.Alarm),
-            Unary<DefragmentRequest, DefragmentResponse>(Maintenance.Descriptor, "Defragment", maintenance.Defragment),
-            Unary<HashRequest, HashResponse>(Maintenance.Descriptor, "Hash", maintenance.Hash),
-            Unary<HashKVRequest, HashKVResponse>(Maintenance.Descriptor, "HashKV", maintenance.HashKV),
-            Unary<MoveLeaderRequest, MoveLeaderResponse>(Maintenance.Descriptor, "MoveLeader", maintenance.MoveLeader),
+            Unary<DefragmentRequest, DefragmentResponse>(
+                Maintenance.Descriptor, "Defragment", maintenance.Defragment, MethodRules.Unlimited),
+            Unary<HashRequest, HashResponse>(Maintenance.Descriptor, "Hash", maintenance.Hash, MethodRules.Unlimited),
+            Unary<HashKVRequest, HashKVResponse>(Maintenance.Descriptor, "HashKV", maintenance.HashKV, MethodRules.Unlimited),
+            Unary<MoveLeaderRequest, MoveLeaderResponse>(
+                Maintenance.Descriptor, "MoveLeader", maintenance.MoveLeader, MethodRules.Unlimited),
             Unary<DowngradeRequest, DowngradeResponse>(Maintenance.Descriptor, "Downgrade", maintenance.Downgrade),
 
             Unary<MemberAddRequest, MemberAddResponse>(Cluster.Descriptor, "MemberAdd", cluster.MemberAdd),
@@ -92,7 +96,7 @@ internal sealed class RpcMethods
             Unary<RangeListRequest, RangeListResponse>(KeyspaceAdmin.Descriptor, "RangeList", admin.RangeList),
             Unary<RangeSplitRequest, RangeSplitResponse>(KeyspaceAdmin.Descriptor, "RangeSplit", admin.RangeSplit),
             Unary<RangeMergeRequest, RangeMergeResponse>(KeyspaceAdmin.Descriptor, "RangeMerge", admin.RangeMerge),
-            Unary<UsageRequest, UsageResponse>(KeyspaceAdmin.Descriptor, "Usage", admin.Usage),
+            Unary<UsageRequest, UsageResponse>(KeyspaceAdmin.Descriptor, "Usage", admin.Usage, MethodRules.Unlimited),
             Unary<LimitSetRequest, LimitSetResponse>(KeyspaceAdmin.Descriptor, "LimitSet", admin.LimitSet, MethodRules.NotRateLimited),
             Unary<LimitListRequest, LimitListResponse>(KeyspaceAdmin.Descriptor, "LimitList", admin.LimitList),
             Unary<LimitRemoveRequest, LimitRemoveResponse>(KeyspaceAdmin.Descriptor, "LimitRemove", admin.LimitRemove, MethodRules.NotRateLimited),
@@ -103,16 +107,19 @@ internal sealed class RpcMethods
                 StreamAdmin.Descriptor, "SubscriptionList", streams.SubscriptionList, MethodRules.OnLearner),
             Unary<SubscriptionSkipRequest, SubscriptionSkipResponse>(StreamAdmin.Descriptor, "SubscriptionSkip", streams.SubscriptionSkip),
 
-            Unary<StoreCreateRequest, StoreCreateResponse>(StoreAdmin.Descriptor, "StoreCreate", stores.StoreCreate),
-            Unary<StoreUploadRequest, StoreUploadResponse>(StoreAdmin.Descriptor, "StoreUpload", stores.StoreUpload),
-            Unary<StoreListRequest, StoreListResponse>(StoreAdmin.Descriptor, "StoreList", stores.StoreList),
-            Unary<StoreSetRequest, StoreSetResponse>(StoreAdmin.Descriptor, "StoreSet", stores.StoreSet),
-            Unary<StoreDeleteRequest, StoreDeleteResponse>(StoreAdmin.Descriptor, "StoreDelete", stores.StoreDelete),
-            Unary<StoreUndeleteRequest, StoreUndeleteResponse>(StoreAdmin.Descriptor, "StoreUndelete", stores.StoreUndelete),
-            Unary<StoreMoveRequest, StoreMoveResponse>(StoreAdmin.Descriptor, "StoreMove", stores.StoreMove),
-            Unary<StoreDrainRequest, StoreMoveResponse>(StoreAdmin.Descriptor, "StoreDrain", stores.StoreDrain),
-            Unary<StoreRebalanceRequest, StoreMoveResponse>(StoreAdmin.Descriptor, "StoreRebalance", stores.StoreRebalance),
-            Unary<StoreRecoverRequest, StoreRecoverResponse>(StoreAdmin.Descriptor, "StoreRecover", stores.StoreRecover),
+            Unary<StoreCreateRequest, StoreCreateResponse>(StoreAdmin.Descriptor, "StoreCreate", stores.StoreCreate, MethodRules.Unlimited),
+            Unary<StoreUploadRequest, StoreUploadResponse>(StoreAdmin.Descriptor, "StoreUpload", stores.StoreUpload, MethodRules.Unlimited),
+            Unary<StoreListRequest, StoreListResponse>(StoreAdmin.Descriptor, "StoreList", stores.StoreList, MethodRules.Unlimited),
+            Unary<StoreSetRequest, StoreSetResponse>(StoreAdmin.Descriptor, "StoreSet", stores.StoreSet, MethodRules.Unlimited),
+            Unary<StoreDeleteRequest, StoreDeleteResponse>(StoreAdmin.Descriptor, "StoreDelete", stores.StoreDelete, MethodRules.Unlimited),
+            Unary<StoreUndeleteRequest, StoreUndeleteResponse>(
+                StoreAdmin.Descriptor, "StoreUndelete", stores.StoreUndelete, MethodRules.Unlimited),
+            Unary<StoreMoveRequest, StoreMoveResponse>(StoreAdmin.Descriptor, "StoreMove", stores.StoreMove, MethodRules.Unlimited),
+            Unary<StoreDrainRequest, StoreMoveResponse>(StoreAdmin.Descriptor, "StoreDrain", stores.StoreDrain, MethodRules.Unlimited),
+            Unary<StoreRebalanceRequest, StoreMoveResponse>(
+                StoreAdmin.Descriptor, "StoreRebalance", stores.StoreRebalance, MethodRules.Unlimited),
+            Unary<StoreRecoverRequest, StoreRecoverResponse>(
+                StoreAdmin.Descriptor, "StoreRecover", stores.StoreRecover, MethodRules.Unlimited),
 
             Unary<WhoAmIRequest, WhoAmIResponse>(Identities.Descriptor, "WhoAmI", identity.WhoAmI, MethodRules.OnLearner),
         ];

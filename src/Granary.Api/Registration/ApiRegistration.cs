@@ -28,6 +28,7 @@ internal static class ApiRegistration
         services.AddSingleton(options);
 
         services.AddSingleton<RequestPipeline>();
+        services.AddSingleton<RequestDeadlines>();
         services.AddSingleton<RpcSpans>();
         services.AddSingleton<RpcMethods>();
         services.AddSingleton(provider => new RpcMetrics(EtcdServices.All, provider.GetRequiredService<IMeterFactory>(), options.ExtensiveMetrics));
@@ -47,10 +48,8 @@ internal static class ApiRegistration
         services.AddSingleton<LocalMember>();
         services.AddSingleton<GrainRouter>();
         services.AddSingleton<LeaderConnection>();
-        services.AddSingleton<LeaderResponses>();
+        services.AddSingleton<LeaderCalls>();
         services.AddSingleton<ReadBarrier>();
-        services.AddSingleton<LogProbe>();
-        services.AddSingleton<LeaderRetries>();
         services.AddSingleton<ExactlyOnceWrites>();
         services.AddSingleton<LeaderWrites>();
         services.AddSingleton<Compactions>();

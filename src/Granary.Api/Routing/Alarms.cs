@@ -1,3 +1,4 @@
+using Granary.Api.Calls;
 using Granary.Api.Routing.Writes;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
@@ -20,15 +21,15 @@ internal sealed class Alarms(Replica replica, ICommitLog log, LeaderWrites write
         return state.Alarms.Select(alarm => alarm.Clone()).Union(ofDisk).Where(alarm => kind == AlarmType.None || alarm.Alarm == kind);
     }
 
-    public async Task<AlarmMember> Raise(ulong owner, AlarmType kind, Caller caller)
+    public async Task<AlarmMember> Raise(ulong owner, AlarmType kind, Caller caller, RequestDeadline deadline)
     {
         var alarm = new AlarmMember { MemberID = owner, Alarm = kind };
-        await Set(alarm, isUp: true, caller);
+        await Set(alarm, isUp: true, caller, deadline);
         return alarm;
     }
 
     /// <summary>Disarms exactly this alarm; returns null if it is not active.</summary>
-    public async Task<AlarmMember?> Disarm(ulong owner, AlarmType kind, Caller caller)
+    public async Task<AlarmMember?> Disarm(ulong owner, AlarmType kind, Caller caller, RequestDeadline deadline)
     {
         var alarm = new AlarmMember { MemberID = owner, Alarm = kind };
         if (!replica.State.Alarms.Contains(alarm))
@@ -36,13 +37,10 @@ internal sealed class Alarms(Replica replica, ICommitLog log, LeaderWrites write
             return null;
         }
 
-        await Set(alarm, isUp: false, caller);
+        await Set(alarm, isUp: false, caller, deadline);
         return alarm;
     }
 
-    private Task Set(AlarmMember alarm, bool isUp, Caller caller) =>
-        writes.WriteRecord(
-            caller,
-            (leader, caller) => router.Keyspace(leader).SetAlarm(alarm, isUp, caller),
-            CancellationToken.None);
+    private Task Set(AlarmMember alarm, bool isUp, Caller caller, RequestDeadline deadline) =>
+        writes.WriteRecord(caller, (leader, caller) => router.Keyspace(leader).SetAlarm(alarm, isUp, caller), deadline);
 }

@@ -30,21 +30,11 @@ internal sealed class GrainRouter(
 
     /// <summary>Reads on this silo.</summary>
     /// <param name="key">The first key that is read.</param>
-    /// <param name="reservation">The reservation for a response that may be large. If the budget is exhausted, the read is retried once memory is available.</param>
-    /// <param name="read">Performs the read; returns null if there is no memory for the response.</param>
-    /// <param name="cancellationToken">The call's cancellation token.</param>
+    /// <param name="read">Performs the read.</param>
     /// <exception cref="EtcdException">This silo is stopping, or the other silos have declared it dead.</exception>
-    public async ValueTask<T> Read<T>(ByteString key, ResponseReservation? reservation, Func<IKeyRangeReaderGrain, ValueTask<T?>> read, CancellationToken cancellationToken)
-        where T : class
+    public async ValueTask<T> Read<T>(ByteString key, Func<IKeyRangeReaderGrain, ValueTask<T>> read)
     {
-        var reader = Reader(key);
-        var response = await read(reader);
-        if (response is null)
-        {
-            await reservation!.Take(cancellationToken);
-            response = (await read(reader))!;
-        }
-
+        var response = await read(Reader(key));
         ThrowIfDeclaredDead();
         return response;
     }
@@ -61,7 +51,7 @@ internal sealed class GrainRouter(
 
     /// <inheritdoc cref="IKeyRangeReaderGrain.ReadChunk"/>
     public ValueTask<RangeChunk> ReadChunk(RangeRequest request, Caller caller, ByteString from, int maxKeyValues, CancellationToken cancellationToken) =>
-        Read<RangeChunk>(from, null, async reader => await reader.ReadChunk(request, caller, from, maxKeyValues, cancellationToken), cancellationToken);
+        Read(from, reader => reader.ReadChunk(request, caller, from, maxKeyValues, cancellationToken));
 
     public IRangeWriter Writer(Leader leader, ByteString key)
     {

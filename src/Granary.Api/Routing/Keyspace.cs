@@ -1,78 +1,110 @@
 using Google.Protobuf;
+using Granary.Api.Calls;
 using Granary.Api.Routing.Writes;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 
 namespace Granary.Api.Routing;
 
 /// <summary>Routes validated KV requests to the grains that serve them, and completes the response headers.</summary>
+/// <remarks>A request whose response may be large has a reservation. It covers this member's memory, so no remote leader gets it.</remarks>
 internal sealed class Keyspace(GrainRouter router, ReadBarrier barrier, LeaderWrites writes, LocalMember member)
 {
-    /// <summary>A range request whose response is known to be small.</summary>
-    public Task<RangeResponse> Range(RangeRequest request, Caller caller, CancellationToken cancellationToken) =>
-        Range(request, caller, reservation: null, cancellationToken);
-
-    /// <param name="request">The validated request.</param>
-    /// <param name="caller">The caller's identity.</param>
-    /// <param name="reservation">The reservation for a response that may be large.</param>
-    /// <param name="cancellationToken">The call's cancellation token.</param>
-    public async Task<RangeResponse> Range(RangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    public async Task<RangeResponse> Range(
+        RangeRequest request, Caller caller, RequestDeadline deadline, ResponseReservation? reservation = null)
     {
         if (!request.Serializable)
         {
-            await barrier.Pass(cancellationToken);
+            await barrier.Pass(deadline);
         }
 
         var response = request.RangeEnd.IsEmpty
-            ? router.ReadKey(request, caller, cancellationToken)
-            : await router.Read(request.Key, reservation, reader => reader.Range(request, caller, reservation, cancellationToken), cancellationToken);
+            ? router.ReadKey(request, caller, deadline.Token)
+            : await Scan(request.Key, reader => reader.Range(request, caller, reservation, deadline.Token), reservation, deadline);
         member.Complete(response.Header);
         return response;
     }
 
     /// <summary>The keys that are attached to a lease.</summary>
-    public async Task<IReadOnlyList<ByteString>> AttachedKeys(long lease, Caller caller, ResponseReservation reservation, CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<ByteString>> AttachedKeys(
+        long lease, Caller caller, RequestDeadline deadline, ResponseReservation reservation)
     {
-        await barrier.Pass(cancellationToken);
-        return await router.Read(KeyRange.All.Start, reservation, reader => reader.AttachedKeys(lease, caller, reservation, cancellationToken), cancellationToken);
+        await barrier.Pass(deadline);
+        var first = KeyRange.All.Start;
+        return await Scan(first, reader => reader.AttachedKeys(lease, caller, reservation, deadline.Token), reservation, deadline);
     }
 
-    public Task<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
-        writes.Write(new PutWrite(router, request, cancellationToken), caller, cancellationToken);
-
-    /// <summary>A deletion whose response is known to be small.</summary>
-    public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, CancellationToken cancellationToken) =>
-        DeleteRange(request, caller, reservation: null, cancellationToken);
-
-    /// <inheritdoc cref="Range(RangeRequest, Caller, ResponseReservation?, CancellationToken)"/>
-    public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
-        writes.Write(new DeleteRangeWrite(router, request, reservation, cancellationToken), caller, cancellationToken);
-
-    /// <summary>A txn whose response is known to be small.</summary>
-    public Task<TxnResponse> Txn(TxnRequest request, Caller caller, CancellationToken cancellationToken) =>
-        Txn(request, caller, reservation: null, cancellationToken);
-
-    /// <inheritdoc cref="Range(RangeRequest, Caller, ResponseReservation?, CancellationToken)"/>
-    public async Task<TxnResponse> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    public Task<PutResponse> Put(PutRequest request, Caller caller, RequestDeadline deadline)
     {
-        if (!TxnShape.IsReadOnly(request))
+        var write = new LeaderWrite<PutResponse>(
+            (leader, caller) => router.Writer(leader, request.Key).Put(request, caller, deadline.Token),
+            applied => applied.Replay().Put(request));
+        return writes.Write(write, static response => response.Header, caller, deadline);
+    }
+
+    public Task<DeleteRangeResponse> DeleteRange(
+        DeleteRangeRequest request, Caller caller, RequestDeadline deadline, ResponseReservation? reservation = null)
+    {
+        var write = new LeaderWrite<DeleteRangeResponse>(
+            (leader, caller) => router.SoleWriter(leader, request) is { } range
+                ? range.DeleteRange(request, caller, leader.IsLocal ? reservation : null, deadline.Token)
+                : router.Keyspace(leader).DeleteRange(request, caller, leader.IsLocal ? reservation : null, deadline.Token),
+            applied => applied.Replay().DeleteRange(request, deadline.Token),
+            IsLong: !request.RangeEnd.IsEmpty,
+            reservation);
+        return writes.Write(write, static response => response.Header, caller, deadline);
+    }
+
+    public Task<TxnResponse> Txn(TxnRequest request, Caller caller, RequestDeadline deadline, ResponseReservation? reservation = null)
+    {
+        if (TxnShape.IsReadOnly(request))
         {
-            return await writes.Write(new TxnWrite(router, request, reservation, cancellationToken), caller, cancellationToken);
+            return ReadOnlyTxn(request, caller, deadline, reservation);
         }
 
+        var write = new LeaderWrite<TxnResponse>(
+            (leader, caller) => router.SoleWriter(leader, request) is { } range
+                ? range.Txn(request, caller, leader.IsLocal ? reservation : null, deadline.Token)
+                : router.Keyspace(leader).Txn(request, caller, leader.IsLocal ? reservation : null, deadline.Token),
+            applied => applied.Replay().Txn(request, deadline.Token),
+            IsLong: TxnShape.DeletesRange(request),
+            reservation);
+        return writes.Write(write, static response => response.Header, caller, deadline);
+    }
+
+    private async Task<TxnResponse> ReadOnlyTxn(
+        TxnRequest request, Caller caller, RequestDeadline deadline, ResponseReservation? reservation)
+    {
         if (!TxnShape.IsSerializable(request))
         {
-            await barrier.Pass(cancellationToken);
+            await barrier.Pass(deadline);
         }
 
-        var response = await router.Read(
-            TxnShape.FirstKey(request),
-            reservation,
-            reader => reader.Txn(request, caller, reservation, cancellationToken),
-            cancellationToken);
+        var first = TxnShape.FirstKey(request);
+        var response = await Scan(first, reader => reader.Txn(request, caller, reservation, deadline.Token), reservation, deadline);
         member.Complete(response.Header);
         return response;
+    }
+
+    // A scan takes as long as its keys need, but its wait for memory counts toward the deadline.
+    private async ValueTask<T> Scan<T>(
+        ByteString first, Func<IKeyRangeReaderGrain, ValueTask<T>> read, ResponseReservation? reservation, RequestDeadline deadline)
+    {
+        while (true)
+        {
+            try
+            {
+                using var paused = deadline.Pause();
+                return await router.Read(first, read);
+            }
+            catch (RetryException)
+            {
+                await reservation!.Take(deadline.Token);
+            }
+        }
     }
 }

@@ -36,7 +36,7 @@ internal sealed class AuthService(
     {
         var token = call.ExternalToken switch
         {
-            null => await LogIn(request, call.CancellationToken),
+            null => await LogIn(request, call.Deadline),
 
             // The provider's token is the session: every member can verify it, and nothing outlasts it.
             TokenVerdict.Accepted => ExternalTokens.TokenOf(request),
@@ -49,7 +49,9 @@ internal sealed class AuthService(
         request,
         call,
         header => new AuthUserAddResponse { Header = header },
-        () => request.Options?.NoPassword is true ? Task.FromResult(ByteString.Empty) : passwords.Hash(request.Password, call.CancellationToken));
+        () => request.Options?.NoPassword is true
+            ? Task.FromResult(ByteString.Empty)
+            : passwords.Hash(request.Password, call.Deadline.Token));
 
     public Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, CallContext call) => Read(
         call, (auth, caller) => AuthRules.Get(auth, caller, request), (response, header) => response.Header = header);
@@ -64,7 +66,7 @@ internal sealed class AuthService(
         request,
         call,
         header => new AuthUserChangePasswordResponse { Header = header },
-        () => request.Password.Length > 0 ? passwords.Hash(request.Password, call.CancellationToken) : Task.FromResult(GivenHash(request)));
+        () => request.Password.Length > 0 ? passwords.Hash(request.Password, call.Deadline.Token) : Task.FromResult(GivenHash(request)));
 
     public Task<AuthUserGrantRoleResponse> UserGrantRole(AuthUserGrantRoleRequest request, CallContext call) =>
         Change(request, call, header => new AuthUserGrantRoleResponse { Header = header });
@@ -112,14 +114,14 @@ internal sealed class AuthService(
         _ => null,
     };
 
-    private async Task<string> LogIn(AuthenticateRequest request, CancellationToken cancellationToken)
+    private async Task<string> LogIn(AuthenticateRequest request, RequestDeadline deadline)
     {
-        await barrier.Pass(cancellationToken);
+        await barrier.Pass(deadline);
         while (true)
         {
             var user = FindUser(replica.State.Auth, request.Name);
             EtcdException.ThrowIf(user?.Options?.NoPassword is true ? EtcdError.UserWithoutPassword : null);
-            if (!await passwords.Verify(request.Password, user?.Password, cancellationToken))
+            if (!await passwords.Verify(request.Password, user?.Password, deadline.Token))
             {
                 throw new EtcdException(EtcdError.AuthFailed);
             }
@@ -148,7 +150,7 @@ internal sealed class AuthService(
     private async Task<TResponse> Read<TResponse>(
         CallContext call, Func<AuthState, Caller, TResponse> read, Action<TResponse, ResponseHeader> setHeader)
     {
-        await barrier.Pass(call.CancellationToken);
+        await barrier.Pass(call.Deadline);
         var response = read(replica.State.Auth, callers.Of(call));
         setHeader(response, member.NewHeader());
         return response;
@@ -158,18 +160,17 @@ internal sealed class AuthService(
         IMessage request, CallContext call, Func<ResponseHeader, TResponse> respond, Func<Task<ByteString>>? hash = null)
     {
         EtcdException.ThrowIf(CheckPassword(request));
-        await barrier.Pass(call.CancellationToken);
+        await barrier.Pass(call.Deadline);
         var caller = callers.Of(call);
         size.Check(request);
 
         // Hashing is expensive, so reject unauthorized callers first. The permission is checked again when the change is evaluated.
         EtcdException.ThrowIf(AccessRules.CheckAdmin(replica.State.Auth, caller));
         var hashed = hash is null ? ByteString.Empty : await hash();
-        call.CancellationToken.ThrowIfCancellationRequested();
         await writes.WriteRecord(
             caller,
-            (leader, caller) => router.Keyspace(leader).ChangeAuth(new AuthRequest(request), hashed, caller, call.CancellationToken),
-            call.CancellationToken);
+            (leader, caller) => router.Keyspace(leader).ChangeAuth(new AuthRequest(request), hashed, caller, call.Deadline.Token),
+            call.Deadline);
         return respond(member.NewHeader());
     }
 }

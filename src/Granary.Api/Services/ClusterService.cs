@@ -15,7 +15,7 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     {
         if (request.Linearizable)
         {
-            await barrier.Pass(call.CancellationToken);
+            await barrier.Pass(call.Deadline);
         }
 
         callers.User(call);
@@ -26,7 +26,7 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     {
         EtcdException.ThrowIf(request.PeerURLs.Count == 0 || !request.PeerURLs.All(IsPeerUrl) ? EtcdError.BadMemberUrls : null);
         callers.Admin(call);
-        await barrier.Pass(call.CancellationToken);
+        await BeginChange(call);
         var added = await members.Add(request.PeerURLs, request.IsLearner);
         return new MemberAddResponse { Header = member.Complete(new ResponseHeader()), Member = added, Members = { await members.List(mustBeCurrent: true) } };
     }
@@ -34,7 +34,7 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     public async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, CallContext call)
     {
         callers.Admin(call);
-        await barrier.Pass(call.CancellationToken);
+        await BeginChange(call);
         await members.Remove(request.ID);
         return new MemberRemoveResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
@@ -42,7 +42,7 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     public async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, CallContext call)
     {
         var caller = callers.Admin(call);
-        await barrier.Pass(call.CancellationToken);
+        await BeginChange(call);
         await members.SetPeerUrls(request.ID, request.PeerURLs, caller);
         return new MemberUpdateResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
@@ -50,9 +50,16 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     public async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, CallContext call)
     {
         callers.Admin(call);
-        await barrier.Pass(call.CancellationToken);
-        await members.Promote(request.ID, call.CancellationToken);
+        await BeginChange(call);
+        await members.Promote(request.ID, call.Deadline.Token);
         return new MemberPromoteResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
+    }
+
+    // The engine's own timeouts bound a change. The first one at a single server also converts its log, which takes as long as it needs.
+    private async Task BeginChange(CallContext call)
+    {
+        await barrier.Pass(call.Deadline);
+        call.Deadline.Stop();
     }
 
     // Accepts only a scheme, a host and a port.

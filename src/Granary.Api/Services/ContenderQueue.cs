@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Google.Protobuf;
+using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
@@ -13,19 +14,20 @@ namespace Granary.Api.Services;
 /// its immediate predecessor, so that a release wakes one contender.
 /// </summary>
 internal sealed class ContenderQueue(
-    Keyspace keyspace, KvService kv, Watches watches, GrainRouter router, LeaderRetries retries, LeaseService leaseService)
+    Keyspace keyspace, KvService kv, Watches watches, GrainRouter router, LeaderCalls calls, LeaseService leaseService,
+    RequestDeadlines deadlines)
 {
     private const long OwnLeaseSeconds = 60;
 
     /// <summary>The lease to use: the given one, renewed once as a session does when it starts, or a new one that is never renewed.</summary>
-    public async Task<long> Lease(long given, Caller caller, CancellationToken cancellationToken)
+    public async Task<long> Lease(long given, Caller caller, RequestDeadline deadline)
     {
         if (given == 0)
         {
-            return (await leaseService.Grant(new LeaseGrantRequest { TTL = OwnLeaseSeconds }, caller, cancellationToken)).ID;
+            return (await leaseService.Grant(new LeaseGrantRequest { TTL = OwnLeaseSeconds }, caller, deadline)).ID;
         }
 
-        await retries.Call(leader => router.Lease(leader, given).KeepAlive([given], caller, cancellationToken), cancellationToken);
+        await calls.Call(leader => router.Lease(leader, given).KeepAlive([given], caller, deadline.Token), deadline);
         return given;
     }
 
@@ -41,17 +43,16 @@ internal sealed class ContenderQueue(
         var oldest = new RequestOp { RequestRange = Oldest(name) };
         cancellationToken.ThrowIfCancellationRequested();
 
-        // A canceled write may still commit, and the caller would not know to remove its key. That key would block every later waiter for as long
-        // as the client renews the lease, so the txn is awaited to its end.
-        return kv.Txn(
-            new TxnRequest
-            {
-                Compare = { IsCreatedAt(key, 0) },
-                Success = { new RequestOp { RequestPut = new PutRequest { Key = key, Value = value, Lease = lease } }, oldest },
-                Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } }, oldest },
-            },
-            caller,
-            CancellationToken.None);
+        var txn = new TxnRequest
+        {
+            Compare = { IsCreatedAt(key, 0) },
+            Success = { new RequestOp { RequestPut = new PutRequest { Key = key, Value = value, Lease = lease } }, oldest },
+            Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } }, oldest },
+        };
+
+        // A canceled write may still commit, and the caller would not know to remove its key. That key would block every later waiter for
+        // as long as the client renews the lease, so the client cannot cancel the txn.
+        return deadlines.Run(deadline => kv.Txn(txn, caller, deadline), CancellationToken.None);
     }
 
     /// <summary>
@@ -89,19 +90,17 @@ internal sealed class ContenderQueue(
         {
             // An auth token may expire while its client waits.
             var caller = findCaller();
-            var before = await keyspace.Range(
-                new RangeRequest
-                {
-                    Key = Prefix(name),
-                    RangeEnd = EndOf(Prefix(name)),
-                    SortTarget = RangeRequest.Types.SortTarget.Create,
-                    SortOrder = RangeRequest.Types.SortOrder.Descend,
-                    MaxCreateRevision = createRevision - 1,
-                    KeysOnly = true,
-                    Limit = 1,
-                },
-                caller,
-                cancellationToken);
+            var predecessor = new RangeRequest
+            {
+                Key = Prefix(name),
+                RangeEnd = EndOf(Prefix(name)),
+                SortTarget = RangeRequest.Types.SortTarget.Create,
+                SortOrder = RangeRequest.Types.SortOrder.Descend,
+                MaxCreateRevision = createRevision - 1,
+                KeysOnly = true,
+                Limit = 1,
+            };
+            var before = await deadlines.Run(deadline => keyspace.Range(predecessor, caller, deadline), cancellationToken);
             if (before.Kvs.Count == 0)
             {
                 return;

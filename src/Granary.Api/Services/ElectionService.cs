@@ -12,7 +12,8 @@ namespace Granary.Api.Services;
 
 /// <summary>The Election service. The leader is the owner of the oldest key under the election's name, and that key's value is its proclamation.</summary>
 internal sealed class ElectionService(
-    Callers callers, Keyspace keyspace, KvService kv, Watches watches, ContenderQueue contenders, LongRunningCalls longRunning)
+    Callers callers, Keyspace keyspace, KvService kv, Watches watches, ContenderQueue contenders, LongRunningCalls longRunning,
+    RequestDeadlines deadlines)
 {
     private const string NoLeaderField = "\"leader\" field must be provided";
 
@@ -21,7 +22,7 @@ internal sealed class ElectionService(
         using var ended = longRunning.Begin(call);
         var cancellationToken = ended.Token;
         var caller = callers.Of(call);
-        var lease = await contenders.Lease(request.Lease, caller, cancellationToken);
+        var lease = await deadlines.Run(deadline => contenders.Lease(request.Lease, caller, deadline), cancellationToken);
         var key = ContenderQueue.Key(request.Name, lease);
         var entered = await contenders.Enter(request.Name, key, request.Value, lease, caller, cancellationToken);
         var existing = entered.Succeeded ? null : entered.Responses[0].ResponseRange.Kvs[0];
@@ -31,7 +32,7 @@ internal sealed class ElectionService(
         {
             if (existing is not null && !existing.Value.Equals(request.Value))
             {
-                await Put(key, createRevision, request.Value, lease, caller, cancellationToken);
+                await deadlines.Run(deadline => Put(key, createRevision, request.Value, lease, caller, deadline), cancellationToken);
             }
 
             hasEntered = true;
@@ -43,7 +44,7 @@ internal sealed class ElectionService(
         catch when (!hasEntered || cancellationToken.IsCancellationRequested)
         {
             // Other failures keep the key: a client whose auth token has expired, for example, can campaign again without losing its position.
-            await Resign(key, createRevision, caller, CancellationToken.None);
+            await deadlines.Run(deadline => Resign(key, createRevision, caller, deadline), CancellationToken.None);
             throw;
         }
 
@@ -58,13 +59,13 @@ internal sealed class ElectionService(
     {
         var leader = request.Leader ?? throw CallErrors.Of(StatusCode.Unknown, NoLeaderField);
         var caller = callers.Of(call);
-        var lease = await contenders.Lease(leader.Lease, caller, call.CancellationToken);
-        return new ProclaimResponse { Header = await Put(leader.Key, leader.Rev, request.Value, lease, caller, call.CancellationToken) };
+        var lease = await contenders.Lease(leader.Lease, caller, call.Deadline);
+        return new ProclaimResponse { Header = await Put(leader.Key, leader.Rev, request.Value, lease, caller, call.Deadline) };
     }
 
     public async Task<LeaderResponse> Leader(LeaderRequest request, CallContext call)
     {
-        var oldest = await keyspace.Range(ContenderQueue.Oldest(request.Name), callers.Of(call), call.CancellationToken);
+        var oldest = await keyspace.Range(ContenderQueue.Oldest(request.Name), callers.Of(call), call.Deadline);
         return oldest.Kvs.Count > 0
             ? new LeaderResponse { Header = oldest.Header, Kv = oldest.Kvs[0] }
             : throw CallErrors.Of(StatusCode.Unknown, "election: no leader");
@@ -82,10 +83,11 @@ internal sealed class ElectionService(
     public async Task<ResignResponse> Resign(ResignRequest request, CallContext call)
     {
         var leader = request.Leader ?? throw CallErrors.Of(StatusCode.Unknown, NoLeaderField);
-        return new ResignResponse { Header = await Resign(leader.Key, leader.Rev, callers.Of(call), call.CancellationToken) };
+        return new ResignResponse { Header = await Resign(leader.Key, leader.Rev, callers.Of(call), call.Deadline) };
     }
 
-    private async Task<ResponseHeader> Put(ByteString key, long createRevision, ByteString value, long lease, Caller caller, CancellationToken cancellationToken)
+    private async Task<ResponseHeader> Put(
+        ByteString key, long createRevision, ByteString value, long lease, Caller caller, RequestDeadline deadline)
     {
         var put = await kv.Txn(
             new TxnRequest
@@ -94,11 +96,11 @@ internal sealed class ElectionService(
                 Success = { new RequestOp { RequestPut = new PutRequest { Key = key, Value = value, Lease = lease } } },
             },
             caller,
-            cancellationToken);
+            deadline);
         return put.Succeeded ? put.Header : throw CallErrors.Of(StatusCode.Unknown, "election: not leader");
     }
 
-    private async Task<ResponseHeader> Resign(ByteString key, long createRevision, Caller caller, CancellationToken cancellationToken)
+    private async Task<ResponseHeader> Resign(ByteString key, long createRevision, Caller caller, RequestDeadline deadline)
     {
         var deleted = await kv.Txn(
             new TxnRequest
@@ -107,14 +109,14 @@ internal sealed class ElectionService(
                 Success = { new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = key } } },
             },
             caller,
-            cancellationToken);
+            deadline);
         return deleted.Header;
     }
 
     /// <summary>Waits for a leader, and reports its proclamations until its key is deleted.</summary>
     private async Task ObserveOne(ByteString name, Caller caller, IResponseStream<LeaderResponse> responses, CancellationToken cancellationToken)
     {
-        var oldest = await keyspace.Range(ContenderQueue.Oldest(name), caller, cancellationToken);
+        var oldest = await deadlines.Run(deadline => keyspace.Range(ContenderQueue.Oldest(name), caller, deadline), cancellationToken);
         var leader = oldest.Kvs.Count > 0
             ? new LeaderResponse { Header = oldest.Header, Kv = oldest.Kvs[0] }
             : await First(name, oldest.Header, caller, cancellationToken);

@@ -12,7 +12,7 @@ namespace Granary.Api.Services;
 /// One LeaseKeepAlive RPC. Requests that have already arrived go to their grains as a batch; responses keep the order of the requests.
 /// </summary>
 internal sealed class KeepAliveCall(
-    Func<Caller> findCaller, GrainRouter router, LeaderRetries retries, LocalMember member, LeaseMetrics metrics)
+    Func<Caller> findCaller, GrainRouter router, LeaderCalls calls, RequestDeadlines deadlines, LocalMember member, LeaseMetrics metrics)
 {
     private const int MaxBatch = 1024;
 
@@ -70,7 +70,7 @@ internal sealed class KeepAliveCall(
     /// <exception cref="EtcdException">One renewal was rejected, and no response was written.</exception>
     private async Task Respond(List<long> batch, IResponseStream<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
     {
-        var renewals = await Renew(batch, cancellationToken);
+        var renewals = await deadlines.Run(deadline => Renew(batch, deadline), cancellationToken);
         var headers = new ResponseHeader?[LeaseGrainKey.Slots];
         var ofSlot = new int[LeaseGrainKey.Slots];
         for (var i = 0; i < batch.Count; i++)
@@ -87,7 +87,7 @@ internal sealed class KeepAliveCall(
         }
     }
 
-    private async Task<LeaseRenewals[]> Renew(List<long> batch, CancellationToken cancellationToken)
+    private Task<LeaseRenewals[]> Renew(List<long> batch, RequestDeadline deadline)
     {
         var caller = findCaller();
         var ids = new List<long>?[LeaseGrainKey.Slots];
@@ -96,8 +96,8 @@ internal sealed class KeepAliveCall(
             (ids[LeaseGrainKey.SlotOf(id)] ??= []).Add(id);
         }
 
-        return await Task.WhenAll(ids.Select((some, slot) => some is null
+        return Task.WhenAll(ids.Select((some, slot) => some is null
             ? NoRenewals
-            : retries.Call(leader => router.LeaseSlots(leader)[slot].KeepAlive([.. some], caller, cancellationToken), cancellationToken)));
+            : calls.Call(leader => router.LeaseSlots(leader)[slot].KeepAlive([.. some], caller, deadline.Token), deadline)));
     }
 }

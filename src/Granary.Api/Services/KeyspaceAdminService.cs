@@ -32,11 +32,12 @@ internal sealed class KeyspaceAdminService(
     public async Task<RangeListResponse> RangeList(RangeListRequest request, CallContext call)
     {
         callers.Admin(call);
-        await barrier.Pass(call.CancellationToken);
-        using var slot = await _reports.Take(call.CancellationToken);
-        var load = await loads.Collect(watchedPrefix: null, call.CancellationToken);
+        await barrier.Pass(call.Deadline);
+        using var paused = call.Deadline.Pause();
+        using var slot = await _reports.Take(call.Deadline.Token);
+        var load = await loads.Collect(watchedPrefix: null, call.Deadline.Token);
         var coverage = load.ToCoverage(!replica.Sizes.IsComplete);
-        var ranges = await ScanThreads.Ranges.Run(() => RangeReport.Build(replica, load.Requests), call.CancellationToken);
+        var ranges = await ScanThreads.Ranges.Run(() => RangeReport.Build(replica, load.Requests), call.Deadline.Token);
         ranges.ForEach(range => range.Grain = router.GrainOf(new RangeId(range.Id)));
         return new RangeListResponse { Header = member.NewHeader(), Ranges = { ranges }, Coverage = coverage };
     }
@@ -79,7 +80,7 @@ internal sealed class KeyspaceAdminService(
     public async Task<LimitListResponse> LimitList(LimitListRequest request, CallContext call)
     {
         var caller = CurrentUser(call);
-        await barrier.Pass(call.CancellationToken);
+        await barrier.Pass(call.Deadline);
         var state = replica.State;
         var access = Access.Of(state.Auth, caller);
         return new LimitListResponse { Header = member.NewHeader(), Limits = { state.Limits.All.Where(IsVisible).Select(StatusOf) } };
@@ -116,8 +117,8 @@ internal sealed class KeyspaceAdminService(
         RequireClusterVersion();
         return writes.WriteRecord(
             caller,
-            (leader, caller) => router.Keyspace(leader).ChangeRanges(key, isSplit, isAutomatic: false, caller, call.CancellationToken),
-            call.CancellationToken);
+            (leader, caller) => router.Keyspace(leader).ChangeRanges(key, isSplit, isAutomatic: false, caller, call.Deadline.Token),
+            call.Deadline);
     }
 
     private Task ChangeLimit(Limit limit, Caller caller, CallContext call)
@@ -125,8 +126,8 @@ internal sealed class KeyspaceAdminService(
         RequireClusterVersion();
         return writes.WriteRecord(
             caller,
-            (leader, caller) => router.Keyspace(leader).ChangeLimit(limit, caller, call.CancellationToken),
-            call.CancellationToken);
+            (leader, caller) => router.Keyspace(leader).ChangeLimit(limit, caller, call.Deadline.Token),
+            call.Deadline);
     }
 
     // A leader of an earlier release does not have the grain methods.

@@ -9,30 +9,26 @@ using Granary.Protos;
 
 namespace Granary.Api.Services;
 
-/// <summary>The KV service: validates requests and passes them to the keyspace with the call's token.</summary>
+/// <summary>The KV service: validates requests and passes them to the keyspace with the call's deadline.</summary>
 internal sealed class KvService(
     Callers callers, Keyspace keyspace, Compactions compactions, GrainRouter router, ReadBarrier barrier, LocalMember member,
-    RequestSize size, ResponseBudget budget, ApiOptions options)
+    RequestSize size, ResponseBudget budget, RequestDeadlines deadlines, ApiOptions options)
 {
-    public async Task<RangeResponse> Range(RangeRequest request, CallContext call)
-    {
-        EtcdException.ThrowIf(RequestChecks.Check(request));
-        var reservation = request.RangeEnd.IsEmpty || request.CountOnly ? null : call.Reserve(budget, RangeEvaluation.IsAsRead(request));
-        return await keyspace.Range(request, callers.Of(call), reservation, call.CancellationToken);
-    }
+    public Task<RangeResponse> Range(RangeRequest request, CallContext call) => Range(request, call, call.Deadline);
 
     public async Task RangeStream(RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call)
     {
         EtcdException.ThrowIf(RequestChecks.CheckStream(request));
         if (request is { SortTarget: not RangeRequest.Types.SortTarget.Key, CountOnly: false })
         {
-            await new SortedRangeStream(budget, options).Send(await Range(request, call), responses, call.CancellationToken);
+            var sorted = await deadlines.Run(deadline => Range(request, call, deadline), call.CancellationToken);
+            await new SortedRangeStream(budget, options).Send(sorted, responses, call.CancellationToken);
             return;
         }
 
         if (!request.Serializable)
         {
-            await barrier.Pass(call.CancellationToken);
+            await deadlines.Run(barrier.Pass, call.CancellationToken);
         }
 
         await new RangeStreaming(router, member, options).Run(request, callers.Of(call), responses, call.CancellationToken);
@@ -43,7 +39,7 @@ internal sealed class KvService(
         EtcdException.ThrowIf(RequestChecks.Check(request));
         var caller = callers.Of(call);
         size.Check(request);
-        return await keyspace.Put(request, caller, call.CancellationToken);
+        return await keyspace.Put(request, caller, call.Deadline);
     }
 
     public async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, CallContext call)
@@ -51,7 +47,8 @@ internal sealed class KvService(
         EtcdException.ThrowIf(RequestChecks.Check(request));
         var caller = callers.Of(call);
         size.Check(request);
-        return await keyspace.DeleteRange(request, caller, request.PrevKv && !request.RangeEnd.IsEmpty ? call.Reserve(budget) : null, call.CancellationToken);
+        var reservation = request.PrevKv && !request.RangeEnd.IsEmpty ? call.Reserve(budget) : null;
+        return await keyspace.DeleteRange(request, caller, call.Deadline, reservation);
     }
 
     public async Task<TxnResponse> Txn(TxnRequest request, CallContext call)
@@ -59,27 +56,34 @@ internal sealed class KvService(
         EtcdException.ThrowIf(RequestChecks.Check(request, options.MaxTxnOps));
         var caller = callers.Of(call);
         CheckSize(request);
-        return await keyspace.Txn(request, caller, TxnShape.Reads(request) ? call.Reserve(budget) : null, call.CancellationToken);
+        return await keyspace.Txn(request, caller, call.Deadline, TxnShape.Reads(request) ? call.Reserve(budget) : null);
     }
 
     public async Task<CompactionResponse> Compact(CompactionRequest request, CallContext call) =>
-        await compactions.Compact(request, callers.Of(call), call.CancellationToken);
+        await compactions.Compact(request, callers.Of(call), call.Deadline);
 
     /// <summary>A txn of the lock and election services. It is validated like a client's, because its keys, values and names come from clients.</summary>
     /// <exception cref="EtcdException">The request was rejected.</exception>
-    public Task<TxnResponse> Txn(TxnRequest request, Caller caller, CancellationToken cancellationToken)
+    public Task<TxnResponse> Txn(TxnRequest request, Caller caller, RequestDeadline deadline)
     {
         EtcdException.ThrowIf(RequestChecks.Check(request, options.MaxTxnOps));
         CheckSize(request);
-        return keyspace.Txn(request, caller, cancellationToken);
+        return keyspace.Txn(request, caller, deadline);
     }
 
-    /// <inheritdoc cref="Txn(TxnRequest, Caller, CancellationToken)"/>
-    public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, CancellationToken cancellationToken)
+    /// <inheritdoc cref="Txn(TxnRequest, Caller, RequestDeadline)"/>
+    public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, RequestDeadline deadline)
     {
         EtcdException.ThrowIf(RequestChecks.Check(request));
         size.Check(request);
-        return keyspace.DeleteRange(request, caller, cancellationToken);
+        return keyspace.DeleteRange(request, caller, deadline);
+    }
+
+    private async Task<RangeResponse> Range(RangeRequest request, CallContext call, RequestDeadline deadline)
+    {
+        EtcdException.ThrowIf(RequestChecks.Check(request));
+        var reservation = request.RangeEnd.IsEmpty || request.CountOnly ? null : call.Reserve(budget, RangeEvaluation.IsAsRead(request));
+        return await keyspace.Range(request, callers.Of(call), deadline, reservation);
     }
 
     // A read-only txn is not logged, so only the message size limit applies to it.

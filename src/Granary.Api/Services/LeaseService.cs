@@ -20,7 +20,8 @@ internal sealed class LeaseService(
     ReadBarrier barrier,
     LeaderWrites writes,
     ExactlyOnceWrites exactlyOnce,
-    LeaderRetries retries,
+    LeaderCalls calls,
+    RequestDeadlines deadlines,
     ResponseBudget budget,
     LocalMember member,
     LongRunningCalls longRunning,
@@ -32,7 +33,7 @@ internal sealed class LeaseService(
     {
         var caller = callers.User(call);
         EtcdException.ThrowIf(request.TTL > MaxTtlSeconds ? EtcdError.LeaseTtlTooLarge : null);
-        var response = await Grant(request, caller, call.CancellationToken);
+        var response = await Grant(request, caller, call.Deadline);
         member.Complete(response.Header);
         return response;
     }
@@ -40,7 +41,12 @@ internal sealed class LeaseService(
     public async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, CallContext call)
     {
         var caller = callers.User(call);
-        return await writes.Write(new LeaseRevokeWrite(router, request, call.CancellationToken), caller, call.CancellationToken);
+        var deadline = call.Deadline;
+        var write = new LeaderWrite<LeaseRevokeResponse>(
+            (leader, caller) => router.Lease(leader, request.ID).Revoke(request, caller, deadline.Token),
+            static applied => new LeaseRevokeResponse { Header = applied.NewHeader() },
+            IsLong: true);
+        return await writes.Write(write, static response => response.Header, caller, deadline);
     }
 
     public async Task LeaseKeepAlive(
@@ -49,18 +55,18 @@ internal sealed class LeaseService(
         CallContext call)
     {
         using var ended = longRunning.Begin(call);
-        await new KeepAliveCall(() => callers.Of(call), router, retries, member, metrics).Run(requests, responses, ended);
+        await new KeepAliveCall(() => callers.Of(call), router, calls, deadlines, member, metrics).Run(requests, responses, ended);
     }
 
     public async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, CallContext call)
     {
         var reservation = request.Keys ? call.Reserve(budget) : null;
         var caller = callers.Of(call);
-        var response = await retries.Call(
-            leader => router.Lease(leader, request.ID).TimeToLive(request, caller, call.CancellationToken), call.CancellationToken);
+        var deadline = call.Deadline;
+        var response = await calls.Call(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, deadline.Token), deadline);
         if (reservation is not null && response.TTL >= 0)
         {
-            response.Keys.AddRange(await keyspace.AttachedKeys(request.ID, caller, reservation, call.CancellationToken));
+            response.Keys.AddRange(await keyspace.AttachedKeys(request.ID, caller, deadline, reservation));
         }
 
         member.Complete(response.Header);
@@ -70,24 +76,24 @@ internal sealed class LeaseService(
     public async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, CallContext call)
     {
         var caller = callers.Of(call);
-        await barrier.Pass(call.CancellationToken);
+        await barrier.Pass(call.Deadline);
         var response = new LeaseLeasesResponse { Header = member.NewHeader() };
-        response.Leases.AddRange((await Remaining(caller, call.CancellationToken))
+        response.Leases.AddRange((await Remaining(caller, call.Deadline))
             .OrderBy(static lease => lease.Remaining)
             .Select(static lease => new LeaseStatus { ID = lease.Id }));
         return response;
     }
 
     /// <summary>Returns every lease with its remaining time, which is not positive if the lease has expired and awaits its revocation.</summary>
-    public async Task<IEnumerable<LeaseRemaining>> Remaining(Caller caller, CancellationToken cancellationToken)
+    public async Task<IEnumerable<LeaseRemaining>> Remaining(Caller caller, RequestDeadline deadline)
     {
         var slots = await Task.WhenAll(Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot =>
-            retries.Call(leader => router.LeaseSlots(leader)[slot].Leases(caller, cancellationToken), cancellationToken)));
+            calls.Call(leader => router.LeaseSlots(leader)[slot].Leases(caller, deadline.Token), deadline)));
         return slots.SelectMany(static leases => leases);
     }
 
     /// <summary>Grants a lease, with a generated ID if the request has none.</summary>
-    public async Task<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken)
+    public async Task<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, RequestDeadline deadline)
     {
         var ttl = Math.Max(request.TTL, ILeaseGrain.MinTtlSeconds);
         while (true)
@@ -95,8 +101,10 @@ internal sealed class LeaseService(
             var named = new LeaseGrantRequest { ID = request.ID != 0 ? request.ID : (long)RandomId.New(), TTL = ttl };
             try
             {
-                var write = new LeaseGrantWrite(router, named, cancellationToken);
-                var (response, _) = await exactlyOnce.Write(write, caller, cancellationToken);
+                var write = new LeaderWrite<LeaseGrantResponse>(
+                    (leader, caller) => router.Lease(leader, named.ID).Grant(named, caller, deadline.Token),
+                    applied => new LeaseGrantResponse { Header = applied.NewHeader(), ID = named.ID, TTL = named.TTL });
+                var (response, _) = await exactlyOnce.Write(write, caller, deadline);
                 return response;
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.LeaseExists && request.ID == 0)

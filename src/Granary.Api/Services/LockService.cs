@@ -12,14 +12,16 @@ using Grpc.Core;
 namespace Granary.Api.Services;
 
 /// <summary>The Lock service: a lock belongs to the oldest key below its name, for as long as that key's lease lives.</summary>
-internal sealed class LockService(Callers callers, Keyspace keyspace, KvService kv, ContenderQueue contenders, LongRunningCalls longRunning)
+/// <remarks>The wait for a lock has no limit, so each request before and after it has a deadline of its own.</remarks>
+internal sealed class LockService(
+    Callers callers, Keyspace keyspace, KvService kv, ContenderQueue contenders, LongRunningCalls longRunning, RequestDeadlines deadlines)
 {
     public async Task<LockResponse> Lock(LockRequest request, CallContext call)
     {
         using var ended = longRunning.Begin(call);
         var cancellationToken = ended.Token;
         var caller = callers.Of(call);
-        var lease = await contenders.Lease(request.Lease, caller, cancellationToken);
+        var lease = await deadlines.Run(deadline => contenders.Lease(request.Lease, caller, deadline), cancellationToken);
         var key = ContenderQueue.Key(request.Name, lease);
 
         // A client that supplies its own lease may already hold the lock.
@@ -39,7 +41,8 @@ internal sealed class LockService(Callers callers, Keyspace keyspace, KvService 
         catch when (isNew)
         {
             // Remove the key, so that other clients do not wait for a caller that is gone.
-            await keyspace.DeleteRange(new DeleteRangeRequest { Key = key }, caller, CancellationToken.None);
+            var removal = new DeleteRangeRequest { Key = key };
+            await deadlines.Run(deadline => keyspace.DeleteRange(removal, caller, deadline), CancellationToken.None);
             throw;
         }
     }
@@ -48,7 +51,7 @@ internal sealed class LockService(Callers callers, Keyspace keyspace, KvService 
     {
         var own = new DeleteRangeRequest { Key = request.Key };
         EtcdException.ThrowIf(RequestChecks.Check(own));
-        var deleted = await kv.DeleteRange(own, callers.Of(call), call.CancellationToken);
+        var deleted = await kv.DeleteRange(own, callers.Of(call), call.Deadline);
         return new UnlockResponse { Header = deleted.Header };
     }
 
@@ -61,7 +64,8 @@ internal sealed class LockService(Callers callers, Keyspace keyspace, KvService 
         }
 
         await contenders.ForTurn(name, createRevision, findCaller, cancellationToken);
-        var own = await keyspace.Range(new RangeRequest { Key = key }, findCaller(), cancellationToken);
+        var ownKey = new RangeRequest { Key = key };
+        var own = await deadlines.Run(deadline => keyspace.Range(ownKey, findCaller(), deadline), cancellationToken);
         return own.Kvs.Count > 0
             ? new LockResponse { Header = own.Header, Key = key }
             : throw CallErrors.Of(StatusCode.Unknown, "mutex: session is expired");

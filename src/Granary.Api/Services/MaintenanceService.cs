@@ -82,7 +82,7 @@ internal sealed class MaintenanceService(
     public async Task<AlarmResponse> Alarm(AlarmRequest request, CallContext call)
     {
         var caller = request.Action == AlarmRequest.Types.AlarmAction.Get ? callers.User(call) : callers.Admin(call);
-        await barrier.Pass(call.CancellationToken);
+        await barrier.Pass(call.Deadline);
         var response = new AlarmResponse();
         switch (request.Action)
         {
@@ -90,9 +90,10 @@ internal sealed class MaintenanceService(
                 response.Alarms.AddRange(alarms.Active(request.Alarm));
                 break;
             case AlarmRequest.Types.AlarmAction.Activate when request.Alarm != AlarmType.None:
-                response.Alarms.Add(await alarms.Raise(request.MemberID, request.Alarm, caller));
+                response.Alarms.Add(await alarms.Raise(request.MemberID, request.Alarm, caller, call.Deadline));
                 break;
-            case AlarmRequest.Types.AlarmAction.Deactivate when await alarms.Disarm(request.MemberID, request.Alarm, caller) is { } disarmed:
+            case AlarmRequest.Types.AlarmAction.Deactivate
+                when await alarms.Disarm(request.MemberID, request.Alarm, caller, call.Deadline) is { } disarmed:
                 response.Alarms.Add(disarmed);
                 break;
             case AlarmRequest.Types.AlarmAction.Activate or AlarmRequest.Types.AlarmAction.Deactivate:

@@ -66,7 +66,7 @@ internal sealed class RangeStreaming(GrainRouter router, LocalMember member, Api
         : keyValues;
 
     private ValueTask<RangeResponse> Count(RangeRequest request, Caller caller, CancellationToken cancellationToken) =>
-        router.Read(request.Key, null, reader => reader.Range(request, caller, reservation: null, cancellationToken), cancellationToken);
+        router.Read(request.Key, reader => reader.Range(request, caller, reservation: null, cancellationToken));
 
     private async Task<long> CountAfter(RangeRequest pinned, Caller caller, ByteString last, CancellationToken cancellationToken)
     {

@@ -23,7 +23,7 @@ internal sealed class StreamAdminService(DeliveringSilos silos, Callers callers,
         }
 
         var limited = new SubscriptionListRequest(request) { Limit = request.Limit == 0 ? DefaultLimit : request.Limit };
-        var (responses, missing) = await silos.Invoke((silo, name) => silo.List(limited, name), call.CancellationToken);
+        var (responses, missing) = await silos.Invoke((silo, name) => silo.List(limited, name), call.Deadline.Token);
 
         // Several silos report an implicit subscription, one without an owner, and one that is changing its owner.
         var all = responses
@@ -49,7 +49,7 @@ internal sealed class StreamAdminService(DeliveringSilos silos, Callers callers,
             throw CallErrors.Of(StatusCode.InvalidArgument, "granary: a subscription's ID has 32 hexadecimal digits");
         }
 
-        var (responses, missing) = await silos.Invoke((silo, _) => silo.Skip(request), call.CancellationToken);
+        var (responses, missing) = await silos.Invoke((silo, _) => silo.Skip(request), call.Deadline.Token);
         if (responses.Contains(true))
         {
             return new SubscriptionSkipResponse { Header = member.NewHeader() };

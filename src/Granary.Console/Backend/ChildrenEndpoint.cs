@@ -68,8 +68,8 @@ internal sealed class ChildrenEndpoint(GrainRouter router, ReadBarrier barrier, 
     private async ValueTask<List<ByteString>> List(RangeRequest request, Level level, CallContext call)
     {
         EtcdException.ThrowIf(RequestChecks.CheckStream(request));
-        await barrier.Pass(call.CancellationToken);
-        return await Find(request, level, callers.Of(call), call.CancellationToken);
+        await barrier.Pass(call.Deadline);
+        return await Find(request, level, callers.Of(call), call.Deadline.Token);
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Grains.Replication;
 using Granary.Mvcc.Auth;
@@ -15,10 +16,10 @@ namespace Granary.Hosting.InProcess;
 /// Executes the txns of the stream provider. They are the server's own, and bypass the request pipeline, which would reject them on a
 /// learner and thereby stall the subscribers there.
 /// </summary>
-internal sealed class StreamStore(Keyspace keyspace, ILeadership leadership, OtherReplicas replicas) : IStreamStore
+internal sealed class StreamStore(Keyspace keyspace, ILeadership leadership, OtherReplicas replicas, RequestDeadlines deadlines)
+    : IStreamStore
 {
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(1));
-    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(20);
 
     public bool HasLeader => leadership.IsLeaderAlive;
 
@@ -30,19 +31,19 @@ internal sealed class StreamStore(Keyspace keyspace, ILeadership leadership, Oth
         // Neither the subscriber's scheduler nor its request context may reach the server's code.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         RequestContext.Clear();
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(CallTimeout);
         try
         {
-            return await Delays.Retry<TxnResponse, Exception>(
-                () => keyspace.Txn(request.Clone(), Caller.Server, timeout.Token),
-                static failure => failure is OrleansException or EtcdException { Error.Code: StatusCode.Unavailable },
-                TimeProvider.System,
-                timeout.Token);
+            return await deadlines.Run(deadline => Retry(request, deadline), cancellationToken);
         }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        catch (RequestExpiredException)
         {
             throw new TimeoutException("The stream provider cannot reach the store's leader. Try again when the cluster has one.");
         }
     }
+
+    private Task<TxnResponse> Retry(TxnRequest request, RequestDeadline deadline) => Delays.Retry<TxnResponse, Exception>(
+        () => keyspace.Txn(request.Clone(), Caller.Server, deadline),
+        static failure => failure is OrleansException or EtcdException { Error.Code: StatusCode.Unavailable },
+        TimeProvider.System,
+        deadline.Token);
 }

@@ -12,7 +12,7 @@ internal static class ApiSettings
         AdvertisedPeerUrls = options.AdvertisedPeerUrls,
         AdvertiseClientUrls = options.AdvertiseClientUrls,
         Time = options.Time,
-        WriteTimeout = options.Times.RequestTimeout,
+        RequestTimeout = options.Times.ClientRequestTimeout,
         MaxRequestBytes = options.MaxRequestBytes,
         MaxTxnOps = options.MaxTxnOps,
         QuotaBackendBytes = options.QuotaBackendBytes,

@@ -22,7 +22,7 @@ public sealed class QuotaLedger(IKeyspaceView view)
 
     /// <summary>Accounts for the effects of one request.</summary>
     /// <exception cref="EtcdException">The request would exceed a quota. Nothing is recorded.</exception>
-    /// <exception cref="UsagePendingException">The request must be retried. Nothing is recorded.</exception>
+    /// <exception cref="RetryException">The request must be retried. Nothing is recorded.</exception>
     public void Add(List<Effect> effects)
     {
         _request.Clear();
@@ -86,14 +86,14 @@ public sealed class QuotaLedger(IKeyspaceView view)
             return;
         }
 
-        var usage = view.UsageOf(quota.Prefix) ?? throw new UsagePendingException(LimitErrors.Counting(quota));
+        var usage = view.UsageOf(quota.Prefix) ?? throw new RetryException(RetryReason.UsagePending);
         var after = usage.Size + earlier + change;
         var error = GrowsKeys(quota, change) && after.Keys > quota.MaxKeys ? LimitErrors.Exceeded(quota, quota.MaxKeys, "keys")
             : GrowsBytes(quota, change) && after.Bytes > quota.MaxBytes ? LimitErrors.Exceeded(quota, quota.MaxBytes, "bytes")
             : null;
         if (error is not null)
         {
-            throw usage.IsShrinking || _hasBulkDeletion ? new UsagePendingException(error) : new EtcdException(error);
+            throw usage.IsShrinking || _hasBulkDeletion ? new RetryException(RetryReason.UsagePending) : new EtcdException(error);
         }
     }
 

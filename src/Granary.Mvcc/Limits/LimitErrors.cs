@@ -27,8 +27,5 @@ internal static class LimitErrors
         FormattableString.Invariant(
             $"granary: quota exceeded: prefix {KeyText.Quoted(quota.Prefix)} is limited to {maximum} {unit}; delete keys or raise the limit"));
 
-    public static EtcdError Counting(Limit quota) => new(
-        StatusCode.Unavailable, $"granary: the keys of prefix {KeyText.Quoted(quota.Prefix)} are still being counted for its quota; retry later");
-
     private static EtcdError Invalid(string text) => new(StatusCode.InvalidArgument, $"granary: {text}");
 }

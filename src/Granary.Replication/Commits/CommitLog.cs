@@ -23,7 +23,7 @@ namespace Granary.Replication.Commits;
 /// <para>A put passes these stages, each on the thread that is named:</para>
 /// <list type="number">
 /// <item>
-/// Route (the caller's). <c>KvService</c> validates the request, and <c>Keyspace</c> describes it as a <c>PutWrite</c>. In a cluster,
+/// Route (the caller's). <c>KvService</c> validates the request, and <c>Keyspace</c> describes it as a <c>LeaderWrite</c>. In a cluster,
 /// <c>ExactlyOnceWrites</c> gives it an origin. <c>GrainRouter</c> finds its range: the leader calls the range's <c>LocalRangeWriter</c>
 /// directly, and a follower calls the leader's <c>KeyRangeGrain</c>, which does the same.
 /// </item>

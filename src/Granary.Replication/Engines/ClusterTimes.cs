@@ -15,6 +15,9 @@ public sealed record ClusterTimes
     /// <summary>How long after a leader's last heartbeat a member still expects a successor: three election timeouts, as in etcd.</summary>
     public TimeSpan FailoverTimeout => 3 * ElectionTimeout;
 
-    /// <summary>How long a request waits for a leader: five seconds plus two election timeouts, as in etcd.</summary>
+    /// <summary>The timeout of an engine's own request: five seconds plus two election timeouts, as in etcd.</summary>
     public TimeSpan RequestTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
+
+    /// <summary>The time within which a client's call ends. It allows for detecting one failure, and for another attempt.</summary>
+    public TimeSpan ClientRequestTimeout => 2 * RequestTimeout;
 }

@@ -20,24 +20,13 @@ public sealed class LeaderConfirmation(
         }
         catch (OperationCanceledException)
         {
-            throw new EtcdException(lost.IsCancellationRequested ? EtcdError.LeaderChanged : EtcdError.Timeout);
+            // A round that has no response in time confirms nothing either. Its callers retry until their own deadlines.
+            throw new EtcdException(EtcdError.LeaderChanged);
         }
     });
 
     /// <summary>Returns once this member is confirmed to have been the leader at some point after the call started.</summary>
     /// <exception cref="EtcdException">Leadership was lost, or could not be confirmed in time.</exception>
-    public async ValueTask Wait(CancellationToken cancellationToken)
-    {
-        try
-        {
-            if (!times.ReadsByLease || !lease.Holds)
-            {
-                await _rounds.Join().WaitAsync(times.RequestTimeout, cancellationToken);
-            }
-        }
-        catch (TimeoutException)
-        {
-            throw new EtcdException(EtcdError.Timeout);
-        }
-    }
+    public ValueTask Wait(CancellationToken cancellationToken) =>
+        times.ReadsByLease && lease.Holds ? default : new ValueTask(_rounds.Join().WaitAsync(cancellationToken));
 }

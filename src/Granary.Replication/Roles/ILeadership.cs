@@ -29,7 +29,7 @@ public interface ILeadership
     ValueTask<bool> WaitForFailover(CancellationToken cancellationToken) => new(IsLeaderAlive);
 
     /// <summary>Waits for a leader that sends heartbeats and serves requests, and returns it.</summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">No such leader appeared before the timeout.</exception>
+    /// <exception cref="Mvcc.Errors.EtcdException">This member has failed.</exception>
     ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken);
 
     /// <summary>

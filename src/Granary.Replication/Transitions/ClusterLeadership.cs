@@ -66,7 +66,6 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 
     private async ValueTask<Leader> AwaitLeader(CancellationToken cancellationToken)
     {
-        var start = BootClock.Instance.GetTimestamp();
         while (true)
         {
             var changed = known.NextChange;
@@ -77,10 +76,7 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
             }
 
             EtcdException.ThrowIf(roles.Failure is null ? null : EtcdError.Stopped);
-            var left = times.RequestTimeout - BootClock.Instance.GetElapsedTime(start);
-            EtcdException.ThrowIf(left <= TimeSpan.Zero ? EtcdError.Timeout : null);
-            await changed.WaitAsync(left, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            cancellationToken.ThrowIfCancellationRequested();
+            await changed.WaitAsync(cancellationToken);
         }
     }
 }

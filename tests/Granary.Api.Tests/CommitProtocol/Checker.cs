@@ -13,7 +13,7 @@ namespace Granary.Api.Tests.CommitProtocol;
 internal sealed class Checker(Scheduler scheduler, TimeSpan timeout, Coverage coverage)
 {
     // The time that a call may need after the last fault: one check of the write, one of its fence, and one to spare.
-    private readonly TimeSpan _recoveryTime = timeout * 3 / 10;
+    private readonly TimeSpan _recoveryTime = timeout * 3 / 20;
 
     private readonly ModelStore _model = new();
     private readonly Dictionary<(ulong Process, long Sequence), ClientCall> _attempts = [];

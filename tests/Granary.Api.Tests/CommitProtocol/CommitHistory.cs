@@ -5,7 +5,6 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
-using Granary.Storage.Replicas.Outcomes;
 
 namespace Granary.Api.Tests.CommitProtocol;
 
@@ -18,8 +17,8 @@ internal sealed class CommitHistory
     private const int MaxStepsAfterFaults = 5000;
     private const int MaxAttempts = 200;
 
-    private static readonly TimeSpan Timeout = new ClusterTimes().RequestTimeout;
-    private static readonly TimeSpan CheckInterval = Timeout / 10;
+    private static readonly TimeSpan Timeout = new ClusterTimes().ClientRequestTimeout;
+    private static readonly TimeSpan CheckInterval = Timeout / 20;
 
     private readonly Scheduler _scheduler;
     private readonly Scenario _scenario;
@@ -75,7 +74,7 @@ internal sealed class CommitHistory
     /// <summary>Only the timeout and the clock matter to writes.</summary>
     public static ApiOptions OptionsWith(TimeProvider time) => new()
     {
-        WriteTimeout = Timeout,
+        RequestTimeout = Timeout,
         Time = time,
         Name = "",
         AdvertisedPeerUrls = [],
@@ -133,6 +132,10 @@ internal sealed class CommitHistory
             {
                 return;
             }
+            else if (_calls.Find(call => !call.HasEnded && _scheduler.Now >= call.StartedAt + Timeout) is { } late)
+            {
+                _scheduler.Fail($"Call {late.Id} still waits after its deadline.");
+            }
             else
             {
                 _scheduler.Advance(CheckInterval / 4);
@@ -163,7 +166,7 @@ internal sealed class CommitHistory
 
         if (_scheduler.Injects(_scenario.StallPercent))
         {
-            _scheduler.Advance(CheckInterval);
+            _scheduler.Advance(CheckInterval * (1 + _scheduler.Next(3)));
         }
     }
 
@@ -220,11 +223,13 @@ internal sealed class CommitHistory
     {
         var call = _workload.Next(_calls.Count + 1, member, _members.Max(static one => one.Replica.State.Revision));
         var attempts = 0;
+        using var deadline = member.Deadlines.Start(CancellationToken.None);
         _calls.Add(call);
         _scheduler.Trace?.Add($"call {call.Id} starts at member {member.Id}: {call.Request.Descriptor.Name} {call.Request}");
         try
         {
-            var (response, _) = await member.Writes.Write(new ScriptedWrite(call, Attempt), Caller.Server, CancellationToken.None);
+            var write = new LeaderWrite<IMessage>(Attempt, applied => Workload.Rebuild(call.Request, applied));
+            var (response, _) = await member.Writes.Write(write, Caller.Server, deadline);
             _scheduler.Trace?.Add($"call {call.Id} returns {response}");
             _checker.OnResponse(call, response);
         }
@@ -232,6 +237,11 @@ internal sealed class CommitHistory
         {
             _scheduler.Trace?.Add($"call {call.Id} fails: {exception.Message}, outcome unknown: {exception.OutcomeUnknown}");
             _checker.OnError(call, exception);
+        }
+        catch (OperationCanceledException) when (deadline.HasExpired)
+        {
+            _scheduler.Trace?.Add($"call {call.Id} times out");
+            _checker.OnError(call, new EtcdException(EtcdError.Timeout, deadline.HasSentWrite));
         }
         catch (Exception exception)
         {
@@ -250,7 +260,9 @@ internal sealed class CommitHistory
             }
 
             _checker.OnAttempt(call, caller.Origin!);
-            return _network.Write(call, leader, caller);
+
+            // As in Orleans, a canceled call no longer waits for its grain.
+            return new ValueTask<IMessage>(_network.Write(call, leader, caller).AsTask().WaitAsync(deadline.Token));
         }
     }
 
@@ -275,12 +287,5 @@ internal sealed class CommitHistory
             _coverage.Count(Situation.RebuiltResponse, member.Writes.RebuiltCount);
             _coverage.Count(Situation.FencedWrite, member.Writes.FencedCount);
         }
-    }
-
-    private sealed class ScriptedWrite(ClientCall call, Func<Leader, Caller, ValueTask<IMessage>> attempt) : ILeaderWrite<IMessage>
-    {
-        public ValueTask<IMessage> Send(Leader leader, Caller caller) => attempt(leader, caller);
-
-        public IMessage Rebuild(AppliedWrite applied) => Workload.Rebuild(call.Request, applied);
     }
 }

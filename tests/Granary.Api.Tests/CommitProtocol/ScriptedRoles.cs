@@ -1,5 +1,3 @@
-using Granary.Api;
-using Granary.Mvcc.Errors;
 using Granary.Replication;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
@@ -8,7 +6,7 @@ namespace Granary.Api.Tests.CommitProtocol;
 
 /// <summary>What one member knows about the leader. It learns of each change in a step of its own, so it may be out of date.</summary>
 /// <param name="onUnreachable">Called when the member needs another heartbeat.</param>
-internal sealed class ScriptedRoles(Scheduler scheduler, ulong id, Replica replica, ApiOptions options, Action onUnreachable)
+internal sealed class ScriptedRoles(Scheduler scheduler, ulong id, Replica replica, Action onUnreachable)
     : ILeadership, IDisposable
 {
     private CancellationTokenSource _over = new();
@@ -64,12 +62,9 @@ internal sealed class ScriptedRoles(Scheduler scheduler, ulong id, Replica repli
 
     public async ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken)
     {
-        var deadline = scheduler.Now + options.WriteTimeout;
         while (!CanServe)
         {
-            EtcdException.ThrowIf(scheduler.Now >= deadline ? EtcdError.Timeout : null);
-            await NextChange.WaitAsync(deadline - scheduler.Now, scheduler.Time, cancellationToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            await NextChange.WaitAsync(cancellationToken);
         }
 
         return Leader;

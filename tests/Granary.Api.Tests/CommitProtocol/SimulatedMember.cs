@@ -1,5 +1,6 @@
 using System.Net;
 using Granary.Api;
+using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Api.Routing.Writes;
 using Granary.Grains.Replication;
@@ -41,11 +42,11 @@ internal sealed class SimulatedMember : IDisposable
         _follower = new Follower(Replica, NullLogger.Instance, CancellationToken.None);
         _follower.Begin();
         Grains = new LeaderGrains(scheduler, Replica, _commits);
-        Roles = new ScriptedRoles(scheduler, id, Replica, options, onUnreachable: ScheduleHeartbeat);
+        Roles = new ScriptedRoles(scheduler, id, Replica, onUnreachable: ScheduleHeartbeat);
         Connection = new LeaderConnection { Time = scheduler.Time, Cancel = static broken => broken.Cancel() };
-        var responses = new LeaderResponses(Roles, Connection, Replica, options);
-        Writes = new ExactlyOnceWrites(
-            Roles, Connection, responses, Replica, options, fence: (leader, caller) => network.Fence(this, leader, caller));
+        Deadlines = new RequestDeadlines(options);
+        Calls = new LeaderCalls(Roles, Connection, Deadlines, options);
+        Writes = new ExactlyOnceWrites(Roles, Connection, Calls, Replica, fence: (leader, caller) => network.Fence(this, leader, caller));
     }
 
     public ulong Id { get; }
@@ -62,6 +63,10 @@ internal sealed class SimulatedMember : IDisposable
     public ScriptedRoles Roles { get; }
 
     public LeaderConnection Connection { get; }
+
+    public RequestDeadlines Deadlines { get; }
+
+    public LeaderCalls Calls { get; }
 
     public ExactlyOnceWrites Writes { get; }
 

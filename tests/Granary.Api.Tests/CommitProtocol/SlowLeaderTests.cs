@@ -1,16 +1,18 @@
-using Granary.Api.Routing;
+using Granary.Api.Calls;
 using Granary.Api.Routing.Writes;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 
 namespace Granary.Api.Tests.CommitProtocol;
 
-/// <summary>A follower suspects its connection to a leader that is only slow. Its write changes nothing, so no record names it.</summary>
+/// <summary>A follower writes at a leader that is only slow. Its write changes nothing, so no record names it.</summary>
 public sealed class SlowLeaderTests
 {
     private const long Response = 42;
 
     private static readonly TimeSpan Latency = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan LongLatency = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(14);
 
     private readonly Scheduler _scheduler = new(seed: 1, trace: null);
     private int _attempts;
@@ -44,8 +46,32 @@ public sealed class SlowLeaderTests
         Assert.Equal(3, _attempts);
     }
 
-    // Runs one write at a follower to its end, in virtual time.
-    private Task<long> Write(TimeSpan fenceLatency, EtcdError? error = null)
+    [Fact]
+    public async Task An_ordinary_write_ends_at_its_deadline()
+    {
+        await Assert.ThrowsAsync<RequestExpiredException>(() => Write(fenceLatency: TimeSpan.Zero, latency: LongLatency));
+        Assert.Equal(Limit, _scheduler.Now);
+    }
+
+    [Fact]
+    public async Task Long_work_outlasts_the_deadline_while_its_leader_is_alive()
+    {
+        Assert.Equal(Response, await Write(fenceLatency: null, latency: LongLatency, isLong: true));
+        Assert.Equal(1, _attempts);
+    }
+
+    [Fact]
+    public async Task Long_work_uses_up_its_deadline_once_its_leader_is_silent()
+    {
+        var silentAt = 2 * Limit;
+        await Assert.ThrowsAsync<RequestExpiredException>(
+            () => Write(fenceLatency: null, latency: LongLatency, isLong: true, leaderSilentAt: silentAt));
+        Assert.InRange(_scheduler.Now, silentAt + Limit, silentAt + Limit + TimeSpan.FromSeconds(1));
+    }
+
+    // Runs one write at a follower to its end, in virtual time. Without a fence's latency, the connection is not suspect.
+    private Task<long> Write(
+        TimeSpan? fenceLatency, EtcdError? error = null, TimeSpan? latency = null, bool isLong = false, TimeSpan? leaderSilentAt = null)
     {
         _scheduler.Heal();
         var scenario = new Scenario(_scheduler);
@@ -58,14 +84,18 @@ public sealed class SlowLeaderTests
         leader.Lead();
         follower.ScheduleApply();
         follower.ScheduleHeartbeat();
-        follower.Connection.OnProbeFailed(leader.Silo);
+        if (fenceLatency is not null)
+        {
+            follower.Connection.OnProbeFailed(leader.Silo);
+        }
 
-        var responses = new LeaderResponses(follower.Roles, follower.Connection, follower.Replica, options);
-        var writes = new ExactlyOnceWrites(follower.Roles, follower.Connection, responses, follower.Replica, options, (_, _) => Fence());
-        var call = Call();
+        var writes = new ExactlyOnceWrites(follower.Roles, follower.Connection, follower.Calls, follower.Replica, (_, _) => Fence());
+        var write = new LeaderWrite<long>((_, _) => Send(), static applied => applied.Index, isLong);
+        var call = follower.Deadlines.Run(async deadline => (await writes.Write(write, Caller.Server, deadline)).Response, default);
         while (!call.IsCompleted)
         {
-            Assert.True(_scheduler.Now < TimeSpan.FromMinutes(1), "The write does not end.");
+            Assert.True(_scheduler.Now < 2 * LongLatency, "The write does not end.");
+            follower.Roles.IsLeaderAlive &= !(_scheduler.Now >= leaderSilentAt);
             if (!_scheduler.RunStep())
             {
                 _scheduler.Advance(SimulatedMember.PollInterval);
@@ -74,19 +104,17 @@ public sealed class SlowLeaderTests
 
         return call;
 
-        async Task<long> Call() => (await writes.Write(new RecordWrite((_, _) => Send()), Caller.Server, default)).Response;
-
         async ValueTask<long> Send()
         {
             _attempts++;
-            await Task.Delay(Latency, _scheduler.Time);
+            await Task.Delay(latency ?? Latency, _scheduler.Time);
             EtcdException.ThrowIf(error);
             return Response;
         }
 
         async ValueTask<long> Fence()
         {
-            await Task.Delay(fenceLatency, _scheduler.Time);
+            await Task.Delay(fenceLatency!.Value, _scheduler.Time);
             return log.PublishedIndex;
         }
     }

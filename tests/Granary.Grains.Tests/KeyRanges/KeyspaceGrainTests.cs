@@ -3,7 +3,6 @@ using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Tests.Cluster;
 using Granary.Mvcc.Auth;
-using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
@@ -21,18 +20,17 @@ public sealed class KeyspaceGrainTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_write_that_does_not_get_its_ranges_in_time_fails_and_is_never_written()
+    public async Task A_write_that_is_canceled_before_it_has_its_ranges_is_never_written()
     {
-        await using var silos = await TwoSilos.Start(options: new KeyRangeOptions { MaxLatchWait = TimeSpan.FromMilliseconds(100) });
+        await using var silos = await TwoSilos.Start();
         silos.Log.Stall();
         var first = silos.Put("first", Cancellation);
         await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
 
-        var latched = silos.Grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(TwoSilos.Term))
-            .Put(new PutRequest { Key = ByteString.CopyFromUtf8("latched") }, Caller.Server, Cancellation).AsTask();
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8("latched") };
+        using var deadline = new CancellationTokenSource();
+        await CancelWhileLatching(silos, Keyspace(silos).Put(put, Caller.Server, deadline.Token).AsTask(), deadline, latches: 1);
 
-        var failure = await Assert.ThrowsAsync<EtcdException>(() => latched.WaitAsync(TwoSilos.Timeout, Cancellation));
-        Assert.Equal((EtcdError.Timeout, false), (failure.Error, failure.OutcomeUnknown));
         silos.Log.Resume();
         await first;
         await silos.Put("last", Cancellation);
@@ -40,36 +38,35 @@ public sealed class KeyspaceGrainTests
     }
 
     [Fact]
-    public async Task The_wait_in_a_retired_range_counts_toward_the_timeout()
+    public async Task A_write_keeps_its_token_when_its_range_is_retired()
     {
-        var time = new FakeTimeProvider();
-        var options = new KeyRangeOptions { Time = time };
-        await using var silos = await TwoSilos.Start(options: options);
+        await using var silos = await TwoSilos.Start();
         var held = await Latch(silos, silos.Range);
         using var queued = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().Queued);
-        var put = silos.Put("a", Cancellation);
+        using var deadline = new CancellationTokenSource();
+        var put = silos.Put("a", deadline.Token);
         await TwoSilos.WaitUntil("the put is queued", () => queued.Value == 1);
-        time.Advance(options.MaxLatchWait);
-
         var (first, _) = await Split(silos);
         var next = await Latch(silos, first);
         await silos.Range.Release(held);
 
-        var failure = await Assert.ThrowsAsync<EtcdException>(() => put.WaitAsync(TwoSilos.Timeout, Cancellation));
-        Assert.Equal((EtcdError.Timeout, false), (failure.Error, failure.OutcomeUnknown));
+        await CancelWhileLatching(silos, put, deadline, latches: 3);
+
         await first.Release(next);
+        await silos.Put("last", Cancellation);
+        Assert.Equal(["last"], await silos.Keys());
     }
 
     [Fact]
-    public async Task A_latch_whose_writes_have_timed_out_does_not_block_a_range_to_wait_for_the_next()
+    public async Task A_latch_whose_writes_are_canceled_does_not_block_a_range_to_wait_for_the_next()
     {
-        var options = new KeyRangeOptions { MaxLatchWait = TimeSpan.FromMilliseconds(100), LatchLifetime = LongLatch };
-        await using var silos = await TwoSilos.Start(options: options);
+        await using var silos = await TwoSilos.Start(options: new KeyRangeOptions { LatchLifetime = LongLatch });
         var (first, second) = await Split(silos);
         var held = await Task.WhenAll(Latch(silos, first), Latch(silos, second));
         var deletion = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("z") };
-        var keyspace = silos.Grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(TwoSilos.Term));
-        await Assert.ThrowsAsync<EtcdException>(async () => await keyspace.DeleteRange(deletion, Caller.Server, null, Cancellation));
+        using var deadline = new CancellationTokenSource();
+        var deleting = Keyspace(silos).DeleteRange(deletion, Caller.Server, null, deadline.Token).AsTask();
+        await CancelWhileLatching(silos, deleting, deadline, latches: 3);
 
         await first.Release(held[0]);
         var put = first.Put(new PutRequest { Key = deletion.Key }, Caller.Server, Cancellation).AsTask();
@@ -86,7 +83,7 @@ public sealed class KeyspaceGrainTests
         await using var silos = await TwoSilos.Start(followerMessagingTime: time);
         var revision = (await silos.Put("key", Cancellation)).Header.Revision;
         silos.Log.Stall();
-        var compaction = silos.Grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(TwoSilos.Term))
+        var compaction = Keyspace(silos)
             .Compact(new CompactionRequest { Revision = revision, Physical = true }, Caller.Server, Cancellation).AsTask();
         await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
         var put = silos.Put("later", Cancellation);
@@ -98,6 +95,19 @@ public sealed class KeyspaceGrainTests
         await Assert.ThrowsAsync<TimeoutException>(() => put);
         silos.Log.Resume();
         Assert.InRange((await compaction.WaitAsync(TwoSilos.Timeout, Cancellation)).Header.Revision, revision, revision + 1);
+    }
+
+    private static IKeyspaceGrain Keyspace(TwoSilos silos) =>
+        silos.Grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(TwoSilos.Term));
+
+    // Cancels a write once the leader has opened its latch, which is the last of the given number.
+    private static async Task CancelWhileLatching(TwoSilos silos, Task write, CancellationTokenSource deadline, int latches)
+    {
+        using var canceled = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().Cancelled);
+        await TwoSilos.WaitUntil("the write waits for a range", () => silos.Leader.GetRequiredService<LatchTable>().Count == latches);
+        await deadline.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => write.WaitAsync(TwoSilos.Timeout, Cancellation));
+        await TwoSilos.WaitUntil("the leader has dropped the write", () => canceled.Value == 1);
     }
 
     private static async Task<Guid> Latch(TwoSilos silos, IKeyRangeGrain range)

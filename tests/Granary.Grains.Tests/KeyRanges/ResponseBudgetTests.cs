@@ -179,7 +179,9 @@ public sealed class ResponseBudgetTests
         var budget = new ResponseBudget(1000 * Small, maxReading: 1);
         using ResponseReservation first = new(budget), second = new(budget);
         Assert.True(first.TryTake(2 * Small) && second.TryTake(2 * Small));
-        Assert.True(first.TryGrowTo(200 * Small) && second.TryGrowTo(200 * Small) && first.TryGrowTo(2000 * Small));
-        Assert.Equal(EtcdError.TooManyRequests, Assert.Throws<EtcdException>(() => second.TryGrowTo(300 * Small)).Error);
+        first.Reserve(200 * Small);
+        second.Reserve(200 * Small);
+        first.Reserve(2000 * Small);
+        Assert.Equal(EtcdError.TooManyRequests, Assert.Throws<EtcdException>(() => second.Reserve(300 * Small)).Error);
     }
 }

@@ -8,8 +8,8 @@ namespace Granary.Nemesis.Tests.Histories;
 /// <param name="hasExceededQuota">Whether the model's data and history were ever larger than the quota.</param>
 internal sealed class AvailabilityChecker(History history, Health health, bool hasExceededQuota = false)
 {
-    // A member waits seven seconds for a leader, on timers that are not exact.
-    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(6.9);
+    // A member's timers are not exact.
+    private static readonly TimeSpan RequestTimeout = Bounds.RequestTimeout - TimeSpan.FromSeconds(0.1);
 
     // A member refuses a call that requires a leader only after three election timeouts without one.
     private static readonly TimeSpan WithoutLeader = TimeSpan.FromSeconds(2);
@@ -45,7 +45,11 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
     }
 
     private bool IsLate(Call call) => call.Finished - call.Start > Bounds.Call
-        && call.Finished - call.Start - health.PausedTime(call.Member, call.Start, call.Finished) > Bounds.Call;
+        && call.Finished - call.Start - health.PausedTime(call.Member, call.Start, call.Finished) > Bounds.Call
+        && !(IsLongWork(call) && health.WasAnyDiskSlow(call.Start, call.Finished));
+
+    // The server's clock stops while a live leader works on these, and the load's are so small that only a disk can delay them.
+    private static bool IsLongWork(Call call) => call.Operation is Operation.Revoke or Operation.Delete { End: not null };
 
     private bool IsJustified(Call call, Failure failure) => failure.Kind switch
     {

@@ -21,6 +21,9 @@ internal sealed class Health(IReadOnlyList<Outage> outages, int spareVoters, par
     /// <summary>Whether a disk was full in a period, or so shortly before it that the member may not have noticed the free space.</summary>
     public bool WasAnyDiskFull(TimeSpan start, TimeSpan end) => WasAny(OutageKind.DiskFull, start - DiskRecovery, end);
 
+    public bool WasAnyDiskSlow(TimeSpan start, TimeSpan end) =>
+        outages.Any(outage => outage.Cause == OutageCause.Disk && outage.Overlaps(start, end));
+
     /// <summary>Whether a running member may have been unable to serve at some time in a period.</summary>
     public bool MayHaveWaited(string member, TimeSpan start, TimeSpan end) =>
         WasAnyDiskFull(start, end)

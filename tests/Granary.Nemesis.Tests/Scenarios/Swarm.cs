@@ -47,7 +47,7 @@ internal static class Swarm
         }
 
         // Longer than a request's timeout, so that a store that stops fails calls.
-        plan.Insert(random.Next(plan.Count + 1), [new(Fault.ZoneLost, TimeSpan.FromSeconds(12))]);
+        plan.Insert(random.Next(plan.Count + 1), [new(Fault.ZoneLost, Bounds.Call)]);
 
         // After a drain, a rebalance always has replicas to move.
         plan.InsertRange(random.Next(plan.Count + 1), [Step(Fault.MemberDrained), Step(Fault.StoresRebalanced)]);

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
 using Granary.Hosting.InProcess;
+using Granary.Hosting.Stores;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Roles;
@@ -30,7 +31,8 @@ internal sealed class PipelineServer : IAsyncDisposable
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public static async Task<PipelineServer> Start()
+    /// <param name="configure">Replaces services of the store.</param>
+    public static async Task<PipelineServer> Start(Action<StoreHost>? configure = null)
     {
         var server = new PipelineServer();
         var settings = new Dictionary<string, string>
@@ -42,9 +44,14 @@ internal sealed class PipelineServer : IAsyncDisposable
             ["audit-log"] = server._auditLog,
             ["quota-backend-bytes"] = $"{QuotaBytes}",
         };
-        server._host = await GranaryHost.StartAsync(
-            settings, static silo => ScriptedLeadership.AddTo(silo.AddGranaryClient()), Cancellation);
+        server._host = await GranaryHost.StartAsync(settings, Configure, Cancellation);
         return server;
+
+        void Configure(ISiloBuilder silo)
+        {
+            var store = ScriptedLeadership.AddTo(silo.AddGranaryClient());
+            configure?.Invoke(store);
+        }
     }
 
     /// <summary>Sends a put, and returns its status.</summary>

@@ -24,13 +24,14 @@ internal sealed class ScriptedLeadership(ILeadership real) : ILeadership
 
     public Leader Leader => real.Leader;
 
-    /// <summary>Replaces the leadership of a starting server's store.</summary>
-    public static void AddTo(ISiloBuilder silo)
+    /// <summary>Replaces the leadership of a starting server's store, and returns that store.</summary>
+    public static StoreHost AddTo(ISiloBuilder silo)
     {
         var store = (StoreHost)silo.Services.Single(static service => service.ServiceType == typeof(StoreHost)).ImplementationInstance!;
         var scripted = new ScriptedLeadership(store.Storage!.Leadership);
         store.Registrations.AddSingleton<ILeadership>(scripted);
         silo.Services.AddSingleton<ILeadership>(scripted);
+        return store;
     }
 
     public async ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Api.Routing.Writes;
 using Granary.Grains.KeyRanges;
@@ -6,7 +7,6 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Roles;
-using Granary.Storage.Replicas.Outcomes;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -29,7 +29,8 @@ public sealed class WriteResponseBudgetTests
     {
         await using var server = await PipelineServer.Start();
         var put = new PutRequest { Key = Key, Value = ByteString.CopyFrom(new byte[ValueBytes]) };
-        await server.Services.GetRequiredService<Keyspace>().Put(put, Caller.Server, Cancellation);
+        using var deadline = server.Services.GetRequiredService<RequestDeadlines>().Start(Cancellation);
+        await server.Services.GetRequiredService<Keyspace>().Put(put, Caller.Server, deadline);
         var budget = new ResponseBudget(maxBytes: 1, maxReading: 1);
         using var other = new ResponseReservation(budget);
         using var reservation = new ResponseReservation(budget, copies: 1);
@@ -37,8 +38,10 @@ public sealed class WriteResponseBudgetTests
         server.Leadership.LogsOrigins = true;
         server.Leadership.IsFollower = !isRebuilt;
 
-        var write = new UnreservedDeletion(server.Services.GetRequiredService<GrainRouter>(), reservation, losesResponse: isRebuilt);
-        var deleting = server.Services.GetRequiredService<LeaderWrites>().Write(write, Caller.Server, Cancellation);
+        var write = new LeaderWrite<DeleteRangeResponse>(
+            SendUnreserved, static applied => applied.Replay().DeleteRange(Deletion, Cancellation), Reservation: reservation);
+        var writes = server.Services.GetRequiredService<LeaderWrites>();
+        var deleting = writes.Write(write, static response => response.Header, Caller.Server, deadline);
         await Eventually.Holds(
             "it waits or ends", () => Task.FromResult(budget.WaitingCount == 1 || deleting.IsCompleted), Generous, Cancellation);
         Assert.False(deleting.IsCompleted);
@@ -46,21 +49,12 @@ public sealed class WriteResponseBudgetTests
         other.Dispose();
         Assert.Equal(ValueBytes, Assert.Single((await deleting).PrevKvs).Value.Length);
         Assert.InRange(budget.Bytes, ValueBytes, 2 * ValueBytes);
-    }
 
-    private sealed class UnreservedDeletion(GrainRouter router, ResponseReservation reservation, bool losesResponse)
-        : IKeyWrite<DeleteRangeResponse>
-    {
-        public ResponseReservation Reservation => reservation;
-
-        public async ValueTask<DeleteRangeResponse?> Send(Leader leader, Caller caller)
+        async ValueTask<DeleteRangeResponse> SendUnreserved(Leader leader, Caller caller)
         {
-            var response = await router.Writer(leader, Key).DeleteRange(Deletion, caller, reservation: null, Cancellation);
-            return losesResponse ? throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true) : response;
+            var range = server.Services.GetRequiredService<GrainRouter>().Writer(leader, Key);
+            var response = await range.DeleteRange(Deletion, caller, reservation: null, Cancellation);
+            return isRebuilt ? throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true) : response;
         }
-
-        public DeleteRangeResponse Rebuild(AppliedWrite applied) => applied.Replay().DeleteRange(Deletion, Cancellation);
-
-        public ResponseHeader HeaderOf(DeleteRangeResponse response) => response.Header;
     }
 }

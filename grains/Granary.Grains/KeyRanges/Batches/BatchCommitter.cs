@@ -19,7 +19,7 @@ namespace Granary.Grains.KeyRanges.Batches;
 /// <remarks>
 /// The grain awaits each commit before it starts another with the same keys, so a batch is evaluated on a state that contains all earlier
 /// writes of its keys. Other batches may still invalidate it; the log then reports a conflict, and the batch is re-evaluated. No caller
-/// gets a result from an evaluation that conflicted. A write outside the ranges fails with a <see cref="RangeMovedException"/>.
+/// gets a result from an evaluation that conflicted. A write outside the ranges fails with a <see cref="RetryException"/>.
 /// </remarks>
 internal sealed class BatchCommitter(
     long term, IReadOnlyList<RangeId> ranges, Replica replica, ICommitLog log, KeyRangeOptions options, KeyRangeMetrics metrics)
@@ -59,7 +59,7 @@ internal sealed class BatchCommitter(
             }
 
             _isSeekingOversized = true;
-            return BatchResult.Retry;
+            return BatchResult.Unwritten(0);
         }
         catch (Exception exception)
         {
@@ -87,7 +87,7 @@ internal sealed class BatchCommitter(
             {
                 if (!now.State.Ranges!.Contains(ranges) || !Covers(write, now))
                 {
-                    throw new RangeMovedException();
+                    throw new RetryException(RetryReason.RangesChanged);
                 }
             }
 
@@ -121,7 +121,7 @@ internal sealed class BatchCommitter(
             using var view = replica.View();
             if (!view.State.Ranges!.Contains(ranges))
             {
-                throw new RangeMovedException();
+                throw new RetryException(RetryReason.RangesChanged);
             }
 
             var evaluation = new BatchEvaluation(view, evaluatesBulk, options.MaxBatchChanges);
@@ -138,7 +138,7 @@ internal sealed class BatchCommitter(
             metrics.Conflicts.Add(1);
             if (!retries)
             {
-                return BatchResult.Retry;
+                return BatchResult.Unwritten(0);
             }
         }
 
@@ -158,7 +158,7 @@ internal sealed class BatchCommitter(
             var write = writes[count++];
             if (!Covers(write, view))
             {
-                write.Skip(new RangeMovedException());
+                write.Skip(new RetryException(RetryReason.RangesChanged));
             }
             else if (conflicts > 0 && write.Origin is { } origin && log.IsFenced(origin))
             {

@@ -8,9 +8,6 @@ namespace Granary.Grains.KeyRanges.Batches;
 /// <param name="BulkDeletions">Those counted writes that delete too much for a batch. They have no response yet.</param>
 internal readonly record struct BatchResult(int Count, BatchEvaluation? Committed, IReadOnlyList<PendingWrite> BulkDeletions)
 {
-    /// <summary>All writes must be passed again.</summary>
-    public static BatchResult Retry { get; } = Unwritten(0);
-
     /// <summary>Some writes have ended without a record in the log, or with an unknown outcome.</summary>
     public static BatchResult Unwritten(int count) => new(count, Committed: null, BulkDeletions: []);
 }

@@ -2,8 +2,8 @@ using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
-using Granary.Mvcc.Limits;
 using Granary.Protos;
 
 namespace Granary.Grains.KeyRanges.Batches;
@@ -35,7 +35,7 @@ internal sealed class PendingWrite : IDisposable
     /// <param name="metrics">Counts the write if it is cancelled in the queue.</param>
     /// <param name="cancellationToken">A token that cancels the call.</param>
     /// <param name="reservation">The reservation for a response that may be large. If the budget is exhausted, the write has no effect and fails with a
-    /// <see cref="BudgetExhaustedException"/>.</param>
+    /// <see cref="RetryException"/>.</param>
     public PendingWrite(
         IMessage request, Caller caller, int sizeBytes, GrainId grain, KeyRangeMetrics metrics, CancellationToken cancellationToken, ResponseReservation? reservation = null)
     {
@@ -63,13 +63,7 @@ internal sealed class PendingWrite : IDisposable
 
     public ActivityContext Trace => Span?.Context ?? default;
 
-    /// <summary>Whether it has turned out to be too large for a batch.</summary>
-    public bool IsBulkDeletion { get; private set; }
-
     public Task<IMessage> Completion => _completion.Task;
-
-    /// <summary>Whether a write that failed with an exception changed nothing, and the server must retry it.</summary>
-    public static bool MustRetry(Exception exception) => exception is RangeMovedException or UsagePendingException;
 
     /// <summary>Takes the write into a batch. Returns false if its caller has canceled, in which case it must not be written.</summary>
     public bool TryTake()
@@ -99,10 +93,9 @@ internal sealed class PendingWrite : IDisposable
         }
         catch (BulkDeletionException)
         {
-            IsBulkDeletion = true;
             return false;
         }
-        catch (UsagePendingException exception)
+        catch (RetryException exception) when (exception.Reason == RetryReason.UsagePending)
         {
             // Other large responses must not wait for this write's retries.
             _reservation?.EndReading();
@@ -126,7 +119,7 @@ internal sealed class PendingWrite : IDisposable
         {
             null => WriteSpan.Outcome.Committed,
             OperationCanceledException => WriteSpan.Outcome.Dropped,
-            _ when MustRetry(_error) => WriteSpan.Outcome.Retried,
+            RetryException => WriteSpan.Outcome.Retried,
             _ => WriteSpan.Outcome.Rejected,
         });
         if (_response is not null)
@@ -145,7 +138,7 @@ internal sealed class PendingWrite : IDisposable
 
     public void Fail(Exception exception)
     {
-        if (MustRetry(exception))
+        if (exception is RetryException)
         {
             Span?.End(WriteSpan.Outcome.Retried);
         }

@@ -24,7 +24,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
     /// <summary>Adds a write.</summary>
     /// <returns>Whether the grain is idle, so that the caller must wake it.</returns>
     /// <exception cref="EtcdException">The queue is full.</exception>
-    /// <exception cref="RangeMovedException">The queue is retired.</exception>
+    /// <exception cref="RetryException">The queue is retired.</exception>
     public bool Enqueue(PendingWrite write)
     {
         bool wasIdle;
@@ -32,7 +32,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
         {
             if (_isRetired)
             {
-                throw new RangeMovedException();
+                throw new RetryException(RetryReason.RangesChanged);
             }
 
             var lane = write.SizeBytes > maxBatchBytes / 8 ? _large : _small;
@@ -102,7 +102,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
             _isRetired = true;
         }
 
-        FailAll(new RangeMovedException());
+        FailAll(new RetryException(RetryReason.RangesChanged));
     }
 
     /// <summary>Fails all queued writes. The next write must wake the grain.</summary>

@@ -3,7 +3,6 @@ using Granary.Grains.KeyRanges.Batches;
 using Granary.Grains.Stores;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
-using Granary.Mvcc.Limits;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Views;
@@ -16,8 +15,6 @@ namespace Granary.Grains.KeyRanges.CrossRange;
 /// </summary>
 internal sealed class CrossRangeWrites
 {
-    private const int MaxReroutes = 100;
-
     private static readonly TimeSpan UsageRetryInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly GrainId _grain;
@@ -41,13 +38,13 @@ internal sealed class CrossRangeWrites
         _queue = new CrossRangeQueue(options, Commit);
     }
 
-    /// <summary>Executes a write. Returns null, and writes nothing, if the budget has no memory for its response.</summary>
-    public async Task<IMessage?> Execute(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    /// <summary>Executes a write. If its token is canceled before it has its ranges, it is never written.</summary>
+    public async Task<IMessage> Execute(
+        IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
-        var start = _options.Time.GetTimestamp();
-        var waitsSince = ReroutedWrites.QueuedAt ?? start;
-        for (var reroutes = 0; reroutes < MaxReroutes;)
+        while (true)
         {
+            cancellationToken.ThrowIfCancellationRequested();
             using var write = new PendingWrite(request, caller, request.CalculateSize(), _grain, _metrics, cancellationToken, reservation);
             using (var view = _replica.View())
             {
@@ -56,28 +53,16 @@ internal sealed class CrossRangeWrites
 
             try
             {
-                await TimeOutUnlessTaken(write, _options.MaxLatchWait - _options.Time.GetElapsedTime(waitsSince));
                 return await write.Completion;
             }
-            catch (BudgetExhaustedException)
+            catch (RetryException retry) when (retry.Reason != RetryReason.NoMemory)
             {
-                return null;
-            }
-            catch (RangeMovedException)
-            {
-                // The evaluation of a bulk deletion does not count as waiting.
-                waitsSince = write.IsBulkDeletion ? _options.Time.GetTimestamp() : waitsSince;
-                reroutes++;
-            }
-            catch (UsagePendingException pending)
-            {
-                EtcdException.ThrowIf(_options.Time.GetElapsedTime(start) > _options.MaxUsageWait ? pending.Error : null);
-                await Task.Delay(UsageRetryInterval, _options.Time, cancellationToken);
-                waitsSince = _options.Time.GetTimestamp();
+                if (retry.Reason == RetryReason.UsagePending)
+                {
+                    await Task.Delay(UsageRetryInterval, _options.Time, cancellationToken);
+                }
             }
         }
-
-        throw new EtcdException(EtcdError.Timeout);
     }
 
     private static HashSet<int> PositionsOf(List<PendingWrite> writes, ReplicaView view)
@@ -89,17 +74,6 @@ internal sealed class CrossRangeWrites
         }
 
         return positions;
-    }
-
-    // A write that a batch has taken is not failed: it may be a bulk deletion, which takes as long as it needs.
-    private async Task TimeOutUnlessTaken(PendingWrite write, TimeSpan timeout)
-    {
-        await ((Task)write.Completion).WaitAsync(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero, _options.Time)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        if (!write.Completion.IsCompleted && write.TryTake())
-        {
-            write.Fail(new EtcdException(EtcdError.Timeout));
-        }
     }
 
     private async Task Commit(List<PendingWrite> batch)

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Granary.Grains.Placement;
+using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Views;
@@ -23,7 +24,7 @@ internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory g
 
     /// <param name="needed">Returns the positions of the ranges to latch, in a view's map. It is called again when the map has changed.</param>
     /// <param name="isAbandoned">Whether the holder no longer needs the latch. Each further range would block those that it has.</param>
-    /// <exception cref="RangeMovedException">The latch expired or was abandoned before it had all ranges.</exception>
+    /// <exception cref="RetryException">The latch expired or was abandoned before it had all ranges.</exception>
     public async Task Acquire(Func<ReplicaView, IEnumerable<int>> needed, Func<bool>? isAbandoned = null)
     {
         RangeMap? map = null;
@@ -46,7 +47,7 @@ internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory g
 
             if (isAbandoned?.Invoke() is true)
             {
-                throw new RangeMovedException();
+                throw new RetryException(RetryReason.RangesChanged);
             }
 
             var range = map!.IdAt(next);
@@ -66,7 +67,7 @@ internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory g
 
         if (!latches.TryPin(_id))
         {
-            throw new RangeMovedException();
+            throw new RetryException(RetryReason.RangesChanged);
         }
     }
 

@@ -1,4 +1,4 @@
-using System.Diagnostics.CodeAnalysis;
+using Granary.Api.Calls;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Replication;
 using Granary.Grains.Tracing;
@@ -18,21 +18,13 @@ namespace Granary.Api.Routing.Writes;
 /// </remarks>
 /// <param name="fence">Asks a leader never to append the caller's origin. Returns an index after any record with that origin.</param>
 internal sealed class ExactlyOnceWrites(
-    ILeadership leadership, LeaderConnection connection, LeaderResponses responses, Replica replica, ApiOptions options,
-    Func<Leader, Caller, ValueTask<long>> fence)
+    ILeadership leadership, LeaderConnection connection, LeaderCalls calls, Replica replica, Func<Leader, Caller, ValueTask<long>> fence)
 {
-    // Doubling would make a write wait for minutes while a leader loses most of its responses.
-    private const double WaitGrowth = 1.25;
-
-    private readonly TimeSpan _timeout = options.WriteTimeout;
-    private readonly TimeProvider _time = options.Time;
     private long _rebuilt;
     private long _fenced;
 
-    public ExactlyOnceWrites(
-        ILeadership leadership, LeaderConnection connection, LeaderResponses responses, Replica replica, ApiOptions options,
-        GrainRouter router)
-        : this(leadership, connection, responses, replica, options, (leader, caller) => router.Keyspace(leader).Fence(caller))
+    public ExactlyOnceWrites(ILeadership leadership, LeaderConnection connection, LeaderCalls calls, Replica replica, GrainRouter router)
+        : this(leadership, connection, calls, replica, (leader, caller) => router.Keyspace(leader).Fence(caller))
     {
     }
 
@@ -42,77 +34,52 @@ internal sealed class ExactlyOnceWrites(
     /// <summary>The number of writes that their leader has fenced, and that were then sent again.</summary>
     public long FencedCount => Interlocked.Read(ref _fenced);
 
-    /// <summary>Makes a write take effect once, also across leader changes.</summary>
     /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
-    public async ValueTask<(T Response, Leader Leader)> Write<T>(ILeaderWrite<T> write, Caller caller, CancellationToken cancellationToken)
+    public async ValueTask<(T Response, Leader Leader)> Write<T>(LeaderWrite<T> write, Caller caller, RequestDeadline deadline)
     {
-        var minWait = responses.CheckInterval;
-        var firstFailure = default(FirstFailure);
-        Task? overdue = null;
+        var lossTimeout = new LossTimeout(calls.CheckInterval);
         while (true)
         {
-            var leader = await leadership.WaitForLeader(cancellationToken);
-            var sentAt = _time.GetTimestamp();
+            var leader = await leadership.WaitForLeader(deadline.Token);
             var origin = leadership.LogsOrigins ? replica.InFlight.Begin(leader.Term) : null;
-            Task<T>? call = null;
             try
             {
-                // Without an origin there is no second attempt, so a lost write fails after the whole timeout.
-                var attempt = new LeaderResponses.WriteAttempt(origin, origin is null ? _timeout : minWait, overdue);
-                var over = origin is null ? leader.TermEnded : connection.TokenOf(leader);
-                call = Send(leader, caller, origin, write).AsTask();
-                return (await responses.Wait(leader, new ValueTask<T>(call), attempt, over), leader);
+                var attempt = Send(write, leader, caller, origin, deadline, out var call);
+                if (leader.IsLocal && !write.IsLong)
+                {
+                    // This member's own writes complete or fail by themselves when it loses leadership.
+                    await ((Task)call).ConfigureAwait(LeaderCalls.WithoutThrowing);
+                }
+                else if (await IsOverdue(attempt, write.IsLong, lossTimeout, deadline))
+                {
+                    lossTimeout = lossTimeout.After(call);
+                }
+
+                if (calls.IsInDoubt(call, leader) && await FindInLog(attempt, deadline.Token) is { } applied)
+                {
+                    return (await WriteResponses.Rebuild(write, applied, deadline.Token), leader);
+                }
+
+                return (await call, leader);
             }
-            catch (EtcdException exception) when (origin is not null && LeaderResponses.MayBeLeaderChange(exception, leader))
+            catch (RetryException retry)
             {
-                var waited = _time.GetElapsedTime(sentAt);
-                if (waited >= minWait && connection.MayHaveLost(leader, minWait))
-                {
-                    // The write may only be slow, so its next attempt gets more time.
-                    minWait *= WaitGrowth;
-                    overdue = overdue is null || call is null ? call : Task.WhenAny(overdue, call);
-                    firstFailure = leadership.IsLeaderAlive ? default : firstFailure;
-                }
-
-                // Retries within a term share one timeout. A call that has used it up gets only the time for an election.
-                var timeout = waited < _timeout ? _timeout - firstFailure.Elapsed(leader, _time) : _timeout / 4;
-                if (await FindInLog(leader, origin, call, timeout, cancellationToken) is { } applied)
-                {
-                    return (await WriteResponses.Rebuild(write, applied, cancellationToken), leader);
-                }
-
-                if (HasOutcome(call, leader))
-                {
-                    return (await call, leader);
-                }
-            }
-            catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsLocal)
-            {
-                if (firstFailure.Elapsed(leader, _time) >= _timeout)
-                {
-                    throw;
-                }
-
-                // Only a local rejection is certain. Another member's may be that of a copy which Orleans resent.
-                await responses.Pause(leader, cancellationToken);
+                var token = deadline.Token;
+                await (retry.Reason == RetryReason.NoMemory ? write.Reservation!.Take(token) : calls.Pause(leader, token));
             }
             finally
             {
-                if (origin is not null)
-                {
-                    replica.InFlight.End(origin);
-                }
+                replica.InFlight.End(origin);
             }
         }
     }
 
-    // Whether the leader has responded with the write's result, or has rejected it definitively.
-    private static bool HasOutcome([NotNullWhen(true)] Task? call, Leader leader) =>
-        call is { IsCompletedSuccessfully: true }
-        || (call?.Exception?.InnerException is EtcdException rejection && !LeaderResponses.MayBeLeaderChange(rejection, leader));
-
-    private static ValueTask<T> Send<T>(Leader leader, Caller caller, WriteOrigin? origin, ILeaderWrite<T> write)
+    private Attempt Send<T>(
+        LeaderWrite<T> write, Leader leader, Caller caller, WriteOrigin? origin, RequestDeadline deadline, out Task<T> call)
     {
+        deadline.Token.ThrowIfCancellationRequested();
+        deadline.HasSentWrite = true;
+
         // The tag ends with the request context of the calling method.
         if (leader.IsLocal)
         {
@@ -123,18 +90,55 @@ internal sealed class ExactlyOnceWrites(
             ForwardedWrites.Tag(origin);
         }
 
-        return write.Send(leader, origin is null ? caller : caller with { Origin = origin });
+        // Without an origin there is no second attempt, so a closed connection is no reason to stop waiting.
+        var over = origin is null && !leader.IsLocal ? leader.TermEnded : connection.TokenOf(leader);
+        call = write.Send(leader, origin is null ? caller : caller with { Origin = origin }).AsTask();
+        return new Attempt(leader, origin, call, over);
     }
 
-    // Returns null if the response has arrived after all, or if the write must be sent again: its term has ended without it, or its leader
-    // has fenced it before it was appended.
-    private async Task<AppliedWrite?> FindInLog(
-        Leader sentTo, WriteOrigin origin, Task? call, TimeSpan timeout, CancellationToken cancellationToken)
+    // Waits for the response, the origin in the replica, the end of the term or a closed connection. Returns true if it has instead
+    // waited too long on a suspect connection.
+    private async Task<bool> IsOverdue(Attempt attempt, bool isLong, LossTimeout lossTimeout, RequestDeadline deadline)
     {
+        var (leader, origin, call, over) = attempt;
+        for (var waited = calls.CheckInterval; ; waited += calls.CheckInterval)
+        {
+            using (isLong && leadership.IsLeaderAlive ? deadline.Pause() : default)
+            {
+                await calls.WaitForCheck(call, over);
+            }
+
+            if (call.IsCompleted || over.IsCancellationRequested || (!leader.IsLocal && IsApplied(origin)))
+            {
+                return false;
+            }
+
+            deadline.Token.ThrowIfCancellationRequested();
+            if (waited >= (origin is null ? LossTimeout.WithoutRetry * lossTimeout.Value : lossTimeout.Value)
+                && connection.MayHaveLost(leader, waited))
+            {
+                return true;
+            }
+        }
+    }
+
+    private bool IsApplied(WriteOrigin? origin) => origin is not null && replica.InFlight.OutcomeOf(origin, out _) == WriteOutcome.Applied;
+
+    // Returns null if the response has arrived after all. Asks for a retry if the term has ended without the write, or if the leader has
+    // fenced it before it was appended.
+    private async Task<AppliedWrite?> FindInLog(Attempt attempt, CancellationToken cancellationToken)
+    {
+        var (sentTo, origin, call, _) = attempt;
+        if (origin is null)
+        {
+            // Only a local rejection is certain. Another member's may be that of a copy which Orleans resent.
+            var failure = call.Exception?.InnerException as EtcdException ?? UnknownOutcome();
+            throw failure.Error == EtcdError.LeaderChanged && sentTo.IsLocal ? new RetryException(RetryReason.LeaderUnavailable) : failure;
+        }
+
         using var span = GrainTrace.StartWait("wait for outcome");
-        var start = _time.GetTimestamp();
         Task<long>? fenceIndex = null;
-        while (!HasOutcome(call, sentTo))
+        while (!LeaderCalls.HasOutcome(call, sentTo))
         {
             var leader = leadership.Leader;
 
@@ -146,44 +150,28 @@ internal sealed class ExactlyOnceWrites(
                     Interlocked.Increment(ref _rebuilt);
                     return applied;
                 case WriteOutcome.Dropped:
-                    return null;
+                    throw new RetryException(RetryReason.LeaderUnavailable);
                 case WriteOutcome.Pending when isFenced:
                     Interlocked.Increment(ref _fenced);
-                    return null;
-                case WriteOutcome.Pending when _time.GetElapsedTime(start) < timeout:
-                    break;
-                default:
-                    throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+                    throw new RetryException(RetryReason.LeaderUnavailable);
+                case WriteOutcome.Unknown:
+                    throw UnknownOutcome();
             }
 
-            var needsFence = fenceIndex is null || fenceIndex.Exception is not null;
-            if (needsFence && ReferenceEquals(leader, sentTo) && leadership.IsLeaderAlive)
+            if (fenceIndex is null or { IsFaulted: true } && ReferenceEquals(leader, sentTo) && leadership.IsLeaderAlive)
             {
-                fenceIndex = responses.CallIdempotent(leader, leader => fence(leader, Caller.Server with { Origin = origin })).AsTask();
+                fenceIndex = calls.Attempt(leader, leader => fence(leader, Caller.Server with { Origin = origin }), cancellationToken);
             }
 
-            await responses.Pause(leader, cancellationToken);
+            await calls.Pause(leader, cancellationToken);
         }
 
         return null;
     }
 
-    /// <summary>When a write first failed in the term of its latest attempt.</summary>
-    private struct FirstFailure
-    {
-        private long _term;
-        private long _at;
+    private static EtcdException UnknownOutcome() => new(EtcdError.Timeout, outcomeUnknown: true);
 
-        /// <summary>Records a failure under a leader, and returns the time since the first one in that term.</summary>
-        public TimeSpan Elapsed(Leader leader, TimeProvider time)
-        {
-            if (_term != leader.Term)
-            {
-                _term = leader.Term;
-                _at = time.GetTimestamp();
-            }
-
-            return time.GetElapsedTime(_at);
-        }
-    }
+    /// <param name="Origin">Identifies the attempt in the log; null on a single server, and below cluster version 3.</param>
+    /// <param name="Over">Canceled when the response can no longer be expected.</param>
+    private readonly record struct Attempt(Leader Leader, WriteOrigin? Origin, Task Call, CancellationToken Over);
 }

@@ -1,70 +1,50 @@
 using Google.Protobuf;
-using Granary.Grains.KeyRanges;
+using Granary.Api.Calls;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Protos;
 using Granary.Replication;
 using Granary.Replication.Roles;
 
 namespace Granary.Api.Routing.Writes;
 
 /// <summary>Makes a write at the leader, and waits until this member has applied it, so that the next local read sees it.</summary>
-internal sealed class LeaderWrites(ILeadership leadership, ExactlyOnceWrites writes, LocalMember member, ApiOptions options)
+internal sealed class LeaderWrites(ILeadership leadership, ExactlyOnceWrites writes, LocalMember member)
 {
-    /// <summary>
-    /// Makes a write, and completes its response header. At the leader, nothing is written until the response has memory.
-    /// </summary>
-    /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
-    public async Task<T> Write<T>(IKeyWrite<T> write, Caller caller, CancellationToken cancellationToken)
-        where T : class, IMessage
-    {
-        var (response, leader) = await writes.Write(write, caller, cancellationToken);
-        while (response is null)
-        {
-            await write.Reservation!.Take(cancellationToken);
-            (response, leader) = await writes.Write(write, caller, cancellationToken);
-        }
+    private const string LocalApply = "wait for local apply";
 
-        var header = write.HeaderOf(response);
+    /// <summary>Makes a write that may create a revision, and completes its response header.</summary>
+    /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
+    public async Task<T> Write<T>(LeaderWrite<T> write, Func<T, ResponseHeader> headerOf, Caller caller, RequestDeadline deadline)
+        where T : IMessage
+    {
+        var (response, leader) = await writes.Write(write, caller, deadline);
+        var header = headerOf(response);
         if (!leader.IsLocal)
         {
             if (write.Reservation is { } reservation)
             {
-                await WriteResponses.Charge(response, reservation, cancellationToken);
+                await WriteResponses.Charge(response, reservation, deadline.Token);
             }
 
-            var revision = header.Revision;
-            await WaitLocally(token => leadership.WaitForRevision(new StoreRevision(revision), token), cancellationToken);
+            using var span = GrainTrace.StartWait(LocalApply);
+            await leadership.WaitForRevision(new StoreRevision(header.Revision), deadline.Token);
         }
 
         member.Complete(header);
         return response;
     }
 
-    /// <summary>Makes a write that has no revision, and whose grain method returns a log index.</summary>
+    /// <summary>Changes alarms, users, limits or ranges. The grain method returns a log index that includes the change.</summary>
     /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
-    public async Task WriteRecord(Caller caller, Func<Leader, Caller, ValueTask<long>> send, CancellationToken cancellationToken)
+    public async Task WriteRecord(Caller caller, Func<Leader, Caller, ValueTask<long>> send, RequestDeadline deadline)
     {
-        var (index, leader) = await writes.Write(new RecordWrite(send), caller, cancellationToken);
+        var (index, leader) = await writes.Write(new LeaderWrite<long>(send, static applied => applied.Index), caller, deadline);
         if (!leader.IsLocal)
         {
-            await WaitLocally(token => leadership.WaitForApplied(new RecordIndex(index), token), cancellationToken);
-        }
-    }
-
-    // A timeout means that this member is lagging or out of disk space. The write has still taken effect.
-    private async ValueTask WaitLocally(Func<CancellationToken, ValueTask> wait, CancellationToken cancellationToken)
-    {
-        using var span = GrainTrace.StartWait("wait for local apply");
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        deadline.CancelAfter(options.WriteTimeout);
-        try
-        {
-            await wait(deadline.Token);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+            using var span = GrainTrace.StartWait(LocalApply);
+            await leadership.WaitForApplied(new RecordIndex(index), deadline.Token);
         }
     }
 }

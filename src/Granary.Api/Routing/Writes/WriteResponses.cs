@@ -10,7 +10,7 @@ namespace Granary.Api.Routing.Writes;
 internal static class WriteResponses
 {
     /// <summary>Builds a response from history. If the budget is exhausted, it waits for memory and starts over.</summary>
-    public static async Task<T> Rebuild<T>(ILeaderWrite<T> write, AppliedWrite applied, CancellationToken cancellationToken)
+    public static async Task<T> Rebuild<T>(LeaderWrite<T> write, AppliedWrite applied, CancellationToken cancellationToken)
     {
         var reservation = write.Reservation;
         while (true)
@@ -21,7 +21,7 @@ internal static class WriteResponses
                 reservation?.EndReading();
                 return response;
             }
-            catch (BudgetExhaustedException) when (reservation is not null)
+            catch (RetryException) when (reservation is not null)
             {
                 await WaitForMemory(reservation, cancellationToken);
             }

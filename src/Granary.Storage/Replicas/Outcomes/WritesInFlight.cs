@@ -32,8 +32,14 @@ public sealed class WritesInFlight(Func<ReplicaView> view)
         }
     }
 
-    public void End(WriteOrigin origin)
+    /// <param name="origin">Null for a write that was not registered.</param>
+    public void End(WriteOrigin? origin)
     {
+        if (origin is null)
+        {
+            return;
+        }
+
         Entry? write;
         lock (_gate)
         {

@@ -2,10 +2,10 @@ using Google.Protobuf;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 
-namespace Granary.Api.Routing;
+namespace Granary.Mvcc.Evaluation;
 
 /// <summary>Classifies a txn by its operations, without evaluating it.</summary>
-internal static class TxnShape
+public static class TxnShape
 {
     /// <summary>Whether every operation of both branches is a plain range; a nested txn makes it a write, even an idle one.</summary>
     public static bool IsReadOnly(TxnRequest request)
@@ -51,6 +51,9 @@ internal static class TxnShape
         return false;
     }
 
+    /// <summary>Whether any operation deletes a key range, which may have any number of keys.</summary>
+    public static bool DeletesRange(TxnRequest request) => request.Success.Any(DeletesRange) || request.Failure.Any(DeletesRange);
+
     /// <summary>Whether all ranges of a read-only txn are serializable.</summary>
     public static bool IsSerializable(TxnRequest request) =>
         request.Success.Concat(request.Failure).All(static op => op.RequestRange.Serializable);
@@ -66,6 +69,9 @@ internal static class TxnShape
         var first = request.Success.FirstOrDefault() ?? request.Failure.FirstOrDefault();
         return first?.RequestRange.Key ?? KeyRange.All.Start;
     }
+
+    private static bool DeletesRange(RequestOp op) =>
+        op.RequestDeleteRange is { RangeEnd.IsEmpty: false } || (op.RequestTxn is { } nested && DeletesRange(nested));
 
     private static bool Reads(RequestOp op) => op.RequestCase switch
     {
