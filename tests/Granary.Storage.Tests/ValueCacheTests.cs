@@ -207,6 +207,43 @@ public sealed class ValueCacheTests
         }
     }
 
+    [Fact]
+    public void Data_that_fits_is_never_evicted_although_its_sizes_change()
+    {
+        const int Capacity = 1 << 20, Keys = 120;
+        int[] sizes = [472, 3976, 4473, 6553, 9229, 11_276];
+        var random = new Random(Seeds.Next());
+        var memory = Marshal.AllocHGlobal(Capacity);
+        try
+        {
+            var ring = new ValueRing(memory, Capacity);
+            var values = new byte[Keys][];
+            for (var step = 0; step < 100 * Keys; step++)
+            {
+                var key = step < Keys ? step : random.Next(Keys);
+                values[key] = new byte[sizes[random.Next(sizes.Length)]];
+                random.NextBytes(values[key]);
+                if (step % 5 == 0)
+                {
+                    ring.Remove(key % 7, Key(key));
+                    ring.Offer(key % 7, Key(key), values[key], since: step);
+                }
+                else
+                {
+                    ring.Set(key % 7, Key(key), values[key], since: step);
+                }
+
+                var other = random.Next(Math.Min(step + 1, Keys));
+                Assert.True(ring.TryGet(other % 7, Key(other), out var found, out _), $"key {other} is missing at step {step}");
+                Assert.True(found.SequenceEqual(values[other]));
+            }
+        }
+        finally
+        {
+            Marshal.FreeHGlobal(memory);
+        }
+    }
+
     private static void Compare(Step[] steps)
     {
         using var place = new StorePlace(onDisk: true);

@@ -53,12 +53,6 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
             return wanted > current && wanted >= (long)(liveBytes * ValuesPerLiveByte);
         }
 
-        // Scans use only free space, so they cannot replace the garbage themselves.
-        if (hasManyMisses && Values.GarbageBytes > current / 3)
-        {
-            Values.Resize(current);
-        }
-
         return false;
 
         long Capacity(long min, double perLiveByte) => (long)Math.Clamp(liveBytes * perLiveByte, min, min + (maxExtraBytes / 2));

@@ -1,6 +1,10 @@
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>A key-value cache in a fixed-size ring buffer of native memory, with FIFO eviction. Not thread-safe.</summary>
+/// <remarks>
+/// A value that changes its size leaves garbage behind. While the entries fill at most seven eighths of the ring, space is made by moving
+/// the oldest entries to the front, which passes the garbage between them. Data that fits is therefore never evicted.
+/// </remarks>
 internal sealed unsafe class ValueRing
 {
     private const int BytesPerBucket = 128;
@@ -93,27 +97,45 @@ internal sealed unsafe class ValueRing
             entry = Allocate(SizeOf(key, value));
             Link(entry, hash, key);
         }
+        else
+        {
+            Shrink(entry, SizeOf(key, value));
+        }
 
         Write(entry, value, since);
     }
 
-    /// <summary>Adds a missing key if there is free space. It becomes the oldest entry, so no other is ever evicted for it.</summary>
+    /// <summary>Adds a missing key if that evicts nothing. In free space it becomes the oldest entry, which is evicted first.</summary>
     public void Offer(int hash, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long since)
     {
         var size = SizeOf(key, value);
         var before = (int)(_oldest % _capacity);
         var padding = before < size ? before : 0;
-        if (size > MaxEntryBytes || UsedBytes + padding + size > _capacity || Find(hash, key) is not null)
+        var hasFreeSpace = UsedBytes + padding + size <= _capacity;
+        if (size > MaxEntryBytes || !(hasFreeSpace || HasGarbageFor(size)) || Find(hash, key) is not null)
         {
             return;
         }
 
-        if (padding > 0)
+        Entry* entry;
+        if (hasFreeSpace)
         {
-            Prepend(padding)->KeyLength = Entry.Free;
+            if (padding > 0)
+            {
+                Prepend(padding)->KeyLength = Entry.Free;
+            }
+
+            entry = Prepend(size);
+        }
+        else if (TryCollectGarbage(size))
+        {
+            entry = Append(size);
+        }
+        else
+        {
+            return;
         }
 
-        var entry = Prepend(size);
         Link(entry, hash, key);
         Write(entry, value, since);
     }
@@ -188,8 +210,8 @@ internal sealed unsafe class ValueRing
         LiveBytes += entry->Size;
     }
 
-    /// <summary>Removes an entry from its bucket. Its memory is reused when the ring wraps around to it.</summary>
-    private void Unlink(Entry* entry)
+    // The field that points to an entry: its bucket, or the entry before it there.
+    private ref int LinkOf(Entry* entry)
     {
         ref var link = ref BucketOf(entry->Hash);
         while (link != LinkTo(entry))
@@ -197,21 +219,72 @@ internal sealed unsafe class ValueRing
             link = ref At(link)->Next;
         }
 
-        link = entry->Next;
+        return ref link;
+    }
+
+    /// <summary>Removes an entry from its bucket. Its memory is reused when the ring wraps around to it.</summary>
+    private void Unlink(Entry* entry)
+    {
+        LinkOf(entry) = entry->Next;
         LiveBytes -= entry->Size;
         entry->KeyLength = Entry.Free;
     }
 
+    // Without this, every entry would end up with the size of its key's largest value.
+    private void Shrink(Entry* entry, int size)
+    {
+        var unused = entry->Size - size;
+        if (unused > Headroom + (size / 8))
+        {
+            var rest = (Entry*)((byte*)entry + size);
+            rest->Size = unused;
+            rest->KeyLength = Entry.Free;
+            entry->Size = size;
+            LiveBytes -= unused;
+        }
+    }
+
     private Entry* Allocate(int size)
     {
-        // An entry never wraps around the end of the buffer.
-        var rest = _capacity - (int)(_next % _capacity);
-        if (rest < size)
+        while (!CanAppend(size) && !(HasGarbageFor(size) && TryCollectGarbage(size)))
         {
-            Append(rest)->KeyLength = Entry.Free;
+            var oldest = AtPosition(_oldest);
+            _oldest += oldest->Size;
+            if (oldest->KeyLength != Entry.Free)
+            {
+                Unlink(oldest);
+            }
         }
 
         return Append(size);
+    }
+
+    // An entry never wraps around the end of the buffer.
+    private int PaddingFor(int size) => _capacity - (int)(_next % _capacity) is var rest && rest < size ? rest : 0;
+
+    private bool CanAppend(int size) => UsedBytes == 0 || (long)UsedBytes + PaddingFor(size) + size <= _capacity;
+
+    private bool HasGarbageFor(int size) => LiveBytes + size <= _capacity - (_capacity / 8);
+
+    // Moves each entry at most once. The padding at the end of the buffer may then still leave too little space.
+    private bool TryCollectGarbage(int size)
+    {
+        for (var end = _next; _oldest < end && !CanAppend(size);)
+        {
+            var oldest = AtPosition(_oldest);
+            var bytes = oldest->Size;
+            _oldest += bytes;
+            if (oldest->KeyLength != Entry.Free)
+            {
+                // The entry's old place is now free, so it has space. The two places may overlap, but the padding is in neither.
+                ref var link = ref LinkOf(oldest);
+                var moved = Advance(bytes);
+                Buffer.MemoryCopy(oldest, moved, bytes, bytes);
+                link = LinkTo(moved);
+            }
+        }
+
+        return CanAppend(size);
     }
 
     private Entry* Prepend(int size)
@@ -224,18 +297,24 @@ internal sealed unsafe class ValueRing
 
     private Entry* Append(int size)
     {
-        while (_next + size - _oldest > _capacity)
+        var entry = Advance(size);
+        entry->Size = size;
+        return entry;
+    }
+
+    // Takes free space at the front, and writes only its padding.
+    private Entry* Advance(int size)
+    {
+        if (PaddingFor(size) is > 0 and var padding)
         {
-            var oldest = AtPosition(_oldest);
-            _oldest += oldest->Size;
-            if (oldest->KeyLength != Entry.Free)
-            {
-                Unlink(oldest);
-            }
+            var free = AtPosition(_next);
+            free->Size = padding;
+            free->KeyLength = Entry.Free;
+            _oldest += UsedBytes == 0 ? padding : 0;
+            _next += padding;
         }
 
         var entry = AtPosition(_next);
-        entry->Size = size;
         _next += size;
         return entry;
     }
