@@ -25,6 +25,9 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
     // The entry of _changed before each change of the current request, newest last.
     private readonly List<(ByteString Key, bool WasChanged, KeyValue? Before)> _undo = [];
 
+    // The last committed version that was found. A txn usually compares a key and then writes it, and each lookup copies the value.
+    private KeyValue? _lastFound;
+
     /// <summary>The revision that the batch has reached so far, assuming that no other batch commits first.</summary>
     public long Revision { get; set; } = committed.Revision;
 
@@ -95,8 +98,12 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
             return changed;
         }
 
-        var keyValue = committed.Find(key, committed.Revision);
-        return keyValue is null || IsDeleted(key, keyValue.Lease) ? null : keyValue;
+        if (_lastFound is null || !_lastFound.Key.Span.SequenceEqual(key.Span))
+        {
+            _lastFound = committed.Find(key, committed.Revision);
+        }
+
+        return _lastFound is null || IsDeleted(key, _lastFound.Lease) ? null : _lastFound;
     }
 
     public IKeyValueCursor Scan(KeyRange keys, long revision)
