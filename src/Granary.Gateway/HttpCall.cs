@@ -15,7 +15,7 @@ internal abstract class HttpCall(string method, HttpContext http) : CallContext(
 
     public override void HoldUntilEnd(IDisposable held) => http.Response.RegisterForDispose(held);
 
-    public void OnProgress(Action callback) => http.Features.Set(new ProgressFeature(callback));
+    public void Pace(Func<int> flushBytes, Action onProgress) => http.Features.Set(new PacingFeature(flushBytes, onProgress));
 
     /// <summary>Returns the first value of a request header, or null.</summary>
     protected string? Header(string name) => http.Request.Headers[name] is [var first, ..] ? first ?? "" : null;

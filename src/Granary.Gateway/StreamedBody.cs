@@ -9,7 +9,7 @@ internal static class StreamedBody
     private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(2);
 
     // Kestrel holds a copy of this much for each stream whose client does not read.
-    private const int FlushBytes = 64 << 10;
+    private const int MinFlushBytes = 64 << 10;
 
     /// <summary>Writes and flushes one message. A failure aborts the response, because nothing can follow half a message.</summary>
     /// <exception cref="OperationCanceledException">The token was canceled, or the client has disconnected.</exception>
@@ -23,7 +23,8 @@ internal static class StreamedBody
                 await http.Response.StartAsync(http.RequestAborted);
             }
 
-            await encode(new PacedWriter(http.Response.BodyWriter, FlushBytes, SendChunk));
+            var flushBytes = Math.Max(MinFlushBytes, http.Features.Get<PacingFeature>()?.FlushBytes() ?? 0);
+            await encode(new PacedWriter(http.Response.BodyWriter, flushBytes, SendChunk));
             await Flush(http, cancellationToken);
         }
         catch
@@ -35,7 +36,7 @@ internal static class StreamedBody
         async ValueTask SendChunk()
         {
             await Flush(http, cancellationToken);
-            ProgressFeature.Report(http);
+            PacingFeature.ReportProgress(http);
         }
     }
 

@@ -60,7 +60,7 @@ internal sealed class WebSocketResponder(HttpContext http, WebSocket socket, Can
         {
             await socket.SendAsync(frame.WrittenMemory, WebSocketMessageType.Text, isLast, timeout.Token);
             frame.ResetWrittenCount();
-            ProgressFeature.Report(http);
+            PacingFeature.ReportProgress(http);
         }
     }
 }

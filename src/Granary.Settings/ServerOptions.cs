@@ -150,8 +150,13 @@ internal sealed record ServerOptions
     /// <summary>The interval of progress notifications to idle watchers that request them.</summary>
     public TimeSpan WatchProgressNotifyInterval { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>The size of each watch stream's send buffer, in bytes. Events that do not fit are read again from history.</summary>
-    public int WatchStreamBufferBytes { get; init; } = 1 << 20;
+    /// <summary>The size of each watch stream's send buffer. Events that do not fit are read again from history.</summary>
+    /// <remarks>By default, 32 full buffers fit into the part of the watch budget that buffers may fill.</remarks>
+    public int WatchStreamBufferBytes
+    {
+        get => field > 0 ? field : (int)Math.Clamp(ResponseMemoryBytes / 128, 1 << 20, 8 << 20);
+        init;
+    }
 
     /// <summary>The memory budget for large responses, beyond which further ones wait: 1 GiB, or a quarter of the machine's memory if that is less.</summary>
     public long ResponseMemoryBytes { get; init; } = Math.Min(1L << 30, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4);

@@ -16,6 +16,8 @@ namespace Granary.Grains.Watches;
 /// <param name="allowanceBytes">The bytes that each stream may hold outside it.</param>
 public sealed class WatchBudget(long maxBytes, int allowanceBytes = 32 << 10)
 {
+    internal const int MinRevisionBytes = 8 << 20;
+
     private readonly Lock _gate = new();
 
     // The number of charges that hold each large key-value.
@@ -25,7 +27,10 @@ public sealed class WatchBudget(long maxBytes, int allowanceBytes = 32 << 10)
     public int AllowanceBytes => allowanceBytes;
 
     /// <summary>How much of one revision a catch-up pass may read before it asks the budget. Several stores run passes at once.</summary>
-    public long RevisionBytes => Math.Max(8 << 20, maxBytes / (4 * Environment.ProcessorCount));
+    public long RevisionBytes => Math.Max(MinRevisionBytes, maxBytes / (4 * Environment.ProcessorCount));
+
+    /// <summary>Limits the transports' copies of the events, in addition to the budget.</summary>
+    public WatchFlushes Flushes { get; } = new(maxBytes / 8);
 
     /// <summary>The bytes that are charged.</summary>
     public long Bytes => Volatile.Read(ref _bytes);

@@ -22,7 +22,7 @@ internal sealed class WatchHub
     /// <param name="metrics">The server's watch metrics.</param>
     /// <param name="changesPerPass">The number of changes that one catch-up pass scans.</param>
     /// <param name="revisionBytes">The memory of one revision's events that such a pass may hold.</param>
-    public WatchHub(long position, WatchMetrics metrics, int changesPerPass = 8192, long revisionBytes = 8 << 20)
+    public WatchHub(long position, WatchMetrics metrics, int changesPerPass = 8192, long revisionBytes = WatchBudget.MinRevisionBytes)
     {
         _metrics = metrics;
         FanOut = new WatcherFanOut(position, Pins, metrics, changesPerPass, revisionBytes);

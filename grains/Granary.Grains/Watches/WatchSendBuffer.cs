@@ -13,6 +13,9 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
     // Backpressure: requests are read no faster than their replies, so the server stops reading from a client that does not read.
     private const int MaxWaitingBeforeRequests = 1024;
 
+    // Rejected events are read again once this much is free, so that a pass runs while the rest is sent.
+    private const int ResumeBytes = 512 << 10;
+
     private readonly Lock _gate = new();
     private readonly Queue<(OutgoingResponse Response, WatchAccount.Hold Hold)> _waiting = new();
     private readonly WatchAccount _account = new(budget);
@@ -175,7 +178,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
             }
 
             hasMore = _waiting.Count > 0;
-            if (_hasRejected && _bytes <= capacityBytes / 2)
+            if (_hasRejected && _bytes <= Math.Max(capacityBytes / 2, capacityBytes - ResumeBytes))
             {
                 hasSpaceAgain = true;
                 _hasRejected = false;

@@ -9,9 +9,12 @@ namespace Granary.Grains.Watches;
 /// The metrics call a live watcher synced, a lagging one unsynced, and a paused one stalled.
 /// </remarks>
 internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMetrics metrics, int changesPerPass, long revisionBytes)
-    : FanOut(position, new PassLimits(WatchersPerPass, changesPerPass) { RevisionBytes = revisionBytes })
+    : FanOut(position, new PassLimits(WatchersPerPass, changesPerPass) { BytesOfAll = BytesPerPass, RevisionBytes = revisionBytes })
 {
     private const int WatchersPerPass = 512;
+
+    // Passes run one at a time, and each waits for a turn of the hub. Watchers of different keys must not divide one response's size.
+    private const int BytesPerPass = 4 << 20;
 
     /// <summary>Resumes the catch-up of a stream's paused watchers. The earliest goes first, because only one may find capacity.</summary>
     public void Resume(WatchStream stream)
@@ -160,14 +163,25 @@ internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMe
         return true;
     }
 
-    private bool TrySendHistory(Watcher watcher, WatchResponse head, PassPart part)
+    private bool TrySendHistory(Watcher watcher, WatchResponse response, PassPart part)
     {
-        if (!part.IsTruncated && TrySend(watcher, new(head) { Events = { part.Events } }, part.SizeBytes, commitTrace: null))
+        if (!HasCapacity(watcher))
         {
-            return true;
+            return false;
         }
 
-        return part.Events.Count > 0 && TrySend(watcher, head, eventBytes: 0, commitTrace: null, new(watcher, part, metrics));
+        if (!part.IsTruncated)
+        {
+            response.Events.Add(part.Events);
+            if (TrySend(watcher, response, part.SizeBytes, commitTrace: null))
+            {
+                return true;
+            }
+
+            response.Events.Clear();
+        }
+
+        return part.Events.Count > 0 && TrySend(watcher, response, eventBytes: 0, commitTrace: null, new(watcher, part, metrics));
     }
 
     private void Count(Watcher watcher, int delta)

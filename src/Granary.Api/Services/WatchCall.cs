@@ -12,11 +12,9 @@ namespace Granary.Api.Services;
 
 /// <summary>One Watch RPC: passes its requests to the hub, writes the responses from its send buffer, and runs the progress timer.</summary>
 internal sealed class WatchCall(
-    long stream, Func<Caller> findCaller, WatchSendBuffer sendBuffer, IWatchHubGrain hub, LocalMember member, ApiOptions options, TimeProvider time)
+    long stream, Func<Caller> findCaller, WatchSendBuffer sendBuffer, WatchFlushes flushes, IWatchHubGrain hub, LocalMember member,
+    ApiOptions options, TimeProvider time)
 {
-    // The number of bytes after which the transport is flushed even if more responses are queued.
-    private const int FlushBytes = 32 << 10;
-
     // Ticks of different streams are spread by up to this fraction of the interval.
     private const double IntervalJitter = 0.1;
 
@@ -98,25 +96,27 @@ internal sealed class WatchCall(
         while (true)
         {
             await sendBuffer.WaitToTake(cancellationToken);
+            using var sender = flushes.StartSending();
             var unflushedBytes = 0;
             bool hasSpaceAgain;
             while (sendBuffer.TryTake(out var outgoing, out var hasMore, out hasSpaceAgain))
             {
-                using var span = StartDelivery(outgoing);
+                // The hub reads the next events while these are written.
+                var resuming = hasSpaceAgain ? hub.Resume(stream).AsTask() : Task.CompletedTask;
                 member.Complete(outgoing.Response.Header);
                 unflushedBytes += outgoing.SizeBytes;
-                var isFlushed = !hasMore || unflushedBytes >= FlushBytes || sendBuffer.HasDeferred;
+                var isFlushed = !hasMore || unflushedBytes >= flushes.Bytes || sendBuffer.HasDeferred;
                 if (isFlushed)
                 {
                     unflushedBytes = 0;
                 }
 
-                if (!await responses.TryWrite(outgoing, isFlushed, cancellationToken) || hasSpaceAgain)
+                using (StartDelivery(outgoing))
                 {
-                    // This call is not part of the writer's trace.
-                    span?.Stop();
-                    await hub.Resume(stream);
+                    await responses.Write(outgoing, isFlushed, cancellationToken);
                 }
+
+                await resuming;
             }
 
             if (hasSpaceAgain)

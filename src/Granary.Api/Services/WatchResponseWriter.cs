@@ -10,8 +10,10 @@ namespace Granary.Api.Services;
 /// <param name="responses">The transport.</param>
 /// <param name="isPaced">Whether it encodes a response at its client's pace. Otherwise it passes the object on.</param>
 /// <param name="maxMessageBytes">The size from which a response is fragmented, if its client accepts that.</param>
+/// <param name="onCanceled">Lets the hub remove a watcher that was canceled here.</param>
 /// <param name="logger">The server's log.</param>
-internal sealed partial class WatchResponseWriter(IResponseStream<IMessage> responses, bool isPaced, int maxMessageBytes, ILogger logger)
+internal sealed partial class WatchResponseWriter(
+    IResponseStream<IMessage> responses, bool isPaced, int maxMessageBytes, Func<ValueTask> onCanceled, ILogger logger)
 {
     // For a caller in the cluster that accepts no fragments. Granary's own clients do.
     private const int MaxUnpacedBytes = 16 << 20;
@@ -19,55 +21,52 @@ internal sealed partial class WatchResponseWriter(IResponseStream<IMessage> resp
     // Watchers that were canceled here. Their queued responses would follow a gap, so they are dropped through the hub's last one.
     private HashSet<long>? _abandoned;
 
-    /// <summary>Returns false if it has canceled the watcher instead. The hub must then resume the stream.</summary>
-    public async ValueTask<bool> TryWrite(OutgoingResponse outgoing, bool flush, CancellationToken cancellationToken)
+    /// <summary>Writes a response, or cancels its watcher if no client could receive it.</summary>
+    public Task Write(in OutgoingResponse outgoing, bool flush, CancellationToken cancellationToken)
     {
         var response = outgoing.Response;
         if (_abandoned is not null && (response.Canceled ? _abandoned.Remove(response.WatchId) : _abandoned.Contains(response.WatchId)))
         {
-            return true;
+            return Task.CompletedTask;
         }
 
-        if (outgoing.Deferred is not { } deferred)
-        {
-            // The next response may be dropped, and then flushes nothing.
-            await Write(response, outgoing.MayFragment, flush || _abandoned is not null, cancellationToken);
-            return true;
-        }
-
-        try
-        {
-            await (outgoing.MayFragment
-                ? WriteFragments(response, deferred, cancellationToken)
-                : WriteWhole(response, deferred, cancellationToken));
-            return true;
-        }
-        catch (WatchResponseTooLargeException exception)
-        {
-            LogCanceled(logger, exception.Message);
-            deferred.Abandon();
-            (_abandoned ??= []).Add(response.WatchId);
-            var canceled = new WatchResponse(response) { Canceled = true, CancelReason = exception.Message };
-            canceled.Header.Revision = deferred.FirstRevision - 1;
-            await responses.Write(canceled, flush: true, cancellationToken);
-            return false;
-        }
+        // The next response may be dropped, and then flushes nothing.
+        return outgoing.Deferred is { } deferred
+            ? WriteDeferred(response, deferred, outgoing.MayFragment, cancellationToken)
+            : Write(response, outgoing.MayFragment, flush || _abandoned is not null, cancellationToken);
     }
 
     [LoggerMessage(1, LogLevel.Warning, "Canceled a watcher: {Reason}")]
     private static partial void LogCanceled(ILogger logger, string reason);
 
-    private async Task Write(WatchResponse response, bool mayFragment, bool flush, CancellationToken cancellationToken)
-    {
-        if (!mayFragment || response.CalculateSize() < maxMessageBytes)
-        {
-            await responses.Write(response, flush, cancellationToken);
-            return;
-        }
+    private Task Write(WatchResponse response, bool mayFragment, bool flush, CancellationToken cancellationToken) =>
+        mayFragment && response.CalculateSize() >= maxMessageBytes
+            ? Split(response, cancellationToken)
+            : responses.Write(response, flush, cancellationToken);
 
+    private async Task Split(WatchResponse response, CancellationToken cancellationToken)
+    {
         foreach (var fragment in WatchFragments.Of(response, maxMessageBytes))
         {
             await responses.Write(fragment, flush: true, cancellationToken);
+        }
+    }
+
+    private async Task WriteDeferred(WatchResponse head, DeferredResponse deferred, bool mayFragment, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await (mayFragment ? WriteFragments(head, deferred, cancellationToken) : WriteWhole(head, deferred, cancellationToken));
+        }
+        catch (WatchResponseTooLargeException exception)
+        {
+            LogCanceled(logger, exception.Message);
+            deferred.Abandon();
+            (_abandoned ??= []).Add(head.WatchId);
+            var canceled = new WatchResponse(head) { Canceled = true, CancelReason = exception.Message };
+            canceled.Header.Revision = deferred.FirstRevision - 1;
+            await responses.Write(canceled, flush: true, cancellationToken);
+            await onCanceled();
         }
     }
 

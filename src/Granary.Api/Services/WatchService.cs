@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Routing;
+using Granary.Grains.Watches;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Grpc.Core;
@@ -13,6 +14,7 @@ namespace Granary.Api.Services;
 internal sealed class WatchService(
     Callers callers,
     Watches watches,
+    WatchBudget budget,
     LocalMember member,
     LongRunningCalls longRunning,
     ApiOptions options,
@@ -25,10 +27,11 @@ internal sealed class WatchService(
         var (stream, sendBuffer) = watches.Open(call.RequiresLeader);
         try
         {
-            (call as IPacedCall)?.OnProgress(sendBuffer.Stall.RecordProgress);
+            (call as IPacedCall)?.Pace(() => budget.Flushes.Bytes, sendBuffer.Stall.RecordProgress);
             using var ended = longRunning.Begin(call);
-            var watch = new WatchCall(stream, () => callers.Of(call), sendBuffer, watches.Hub, member, options, time);
-            var writer = new WatchResponseWriter(responses, isPaced: call is IPacedCall, options.MaxMessageBytes, logger);
+            var watch = new WatchCall(stream, () => callers.Of(call), sendBuffer, budget.Flushes, watches.Hub, member, options, time);
+            var writer = new WatchResponseWriter(
+                responses, isPaced: call is IPacedCall, options.MaxMessageBytes, () => watches.Hub.Resume(stream), logger);
             await watch.Run(requests, writer, ended);
         }
         catch (OperationCanceledException exception) when ((exception is CallerDisconnectedException || call.CancellationToken.IsCancellationRequested) && !call.IsPastDeadline)

@@ -14,6 +14,9 @@ internal static class PacedMessages
     // A tag and a length.
     private const int MaxPrefixBytes = 10;
 
+    // The generated code encodes a nested message up to this size, which covers most events. Reflection is several times slower.
+    private const int MaxWholeBytes = 64 << 10;
+
     /// <summary>Writes a message with its frame header.</summary>
     public static ValueTask Write(PacedWriter target, IMessage message)
     {
@@ -102,13 +105,14 @@ internal static class PacedMessages
         var message = (IMessage)value;
         var size = message.CalculateSize();
         WritePrefix(target, field, size);
-        if (size > PacedWriter.ChunkBytes)
+        if (size > MaxWholeBytes)
         {
             await WriteFields(target, message);
         }
         else
         {
-            message.WriteTo(target);
+            message.WriteTo(target.GetSpan(size)[..size]);
+            target.Advance(size);
             await target.SendIfFull();
         }
     }

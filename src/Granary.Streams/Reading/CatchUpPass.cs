@@ -114,7 +114,7 @@ internal sealed class CatchUpPass(PassLimits limits) : IDisposable
         {
             if (change.Revision != position.Revision)
             {
-                if (ofPass.Reaches(limits) || _hasFullPart)
+                if (ofPass.Reaches(limits.Changes, limits.BytesOfAll) || _hasFullPart)
                 {
                     CompleteAll(new EventPosition(change.Revision));
                     return;
@@ -122,7 +122,7 @@ internal sealed class CatchUpPass(PassLimits limits) : IDisposable
 
                 ofRevision = default;
             }
-            else if (!isSplit && ofRevision.Reaches(limits))
+            else if (!isSplit && ofRevision.Reaches(limits.Changes, limits.Bytes))
             {
                 isSplit = true;
                 if (CompleteWithinRevision(position))
@@ -170,7 +170,7 @@ internal sealed class CatchUpPass(PassLimits limits) : IDisposable
                     part.Add(withoutPrevKv);
                 }
 
-                _hasFullPart |= part.Revisions == limits.Revisions;
+                _hasFullPart |= part.Revisions == limits.Revisions || part.SizeBytes >= limits.Bytes;
             }
         }
 
@@ -219,6 +219,6 @@ internal sealed class CatchUpPass(PassLimits limits) : IDisposable
     {
         public Work WithChange(int bytes) => new(Changes + 1, Bytes + bytes);
 
-        public bool Reaches(PassLimits limits) => Changes >= limits.Changes || Bytes >= limits.Bytes;
+        public bool Reaches(int changes, int bytes) => Changes >= changes || Bytes >= bytes;
     }
 }

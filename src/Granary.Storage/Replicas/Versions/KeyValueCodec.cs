@@ -40,6 +40,10 @@ internal static class KeyValueCodec
         return keyValue;
     }
 
+    /// <summary>Returns null if nothing is stored, or a version with another mod revision.</summary>
+    public static KeyValue? ReadIfAt(ReadOnlySpan<byte> stored, ByteString key, long modRevision) =>
+        !stored.IsEmpty && ReadModRevision(stored) == modRevision ? Read(stored, key) : null;
+
     /// <summary>Reads the revision and sub-revision of the put.</summary>
     public static (long ModRevision, int Sub) ReadRevisions(ReadOnlySpan<byte> stored)
     {

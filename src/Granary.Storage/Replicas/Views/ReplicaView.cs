@@ -252,14 +252,14 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     public Event ReadEvent(in StoredEvent change, bool withPrevious, long? readable = null)
     {
         var key = change.ChangedKey;
-        var keyValue = change.IsDelete ? new KeyValue { Key = key, ModRevision = change.Revision } : FindExactly(key, change.Revision);
+        var keyValue = change.IsDelete ? new KeyValue { Key = key, ModRevision = change.Revision } : ReadPut(change);
         var message = new Event { Type = change.IsDelete ? Event.Types.EventType.Delete : Event.Types.EventType.Put, Kv = keyValue };
         var isCreate = !change.IsDelete && keyValue.CreateRevision == change.Revision;
         if (withPrevious && change.PreviousModRevision != 0 && !isCreate && change.Revision - 1 >= (readable ?? CompactedRevision))
         {
             message.PrevKv = change.PreviousModRevision == change.Revision
                 ? Find(key, change.Revision - 1)
-                : ReadPrevious(change.Revision, change.Sub, key) ?? FindExactly(key, change.PreviousModRevision);
+                : ReadPrevious(change) ?? FindPutAt(key, change.PreviousModRevision) ?? throw Missing(change.PreviousModRevision);
         }
 
         return message;
@@ -267,7 +267,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
 
     /// <summary>The version with exactly this mod revision, whether current or superseded; null if there is none.</summary>
     public KeyValue? FindPutAt(ByteString key, long modRevision) =>
-        FindNewest(key) is { } latest && latest.ModRevision == modRevision ? latest : PastVersions.ReadPutAt(_snapshot, key, modRevision);
+        FindNewestAt(key, modRevision) ?? PastVersions.ReadPutAt(_snapshot, key, modRevision);
 
     /// <summary>Loads the current version of a key into memory for an upcoming read. May block on disk I/O.</summary>
     public void Preload(ByteString key) => _snapshot.Preload(Family.Latest, key.Span);
@@ -354,11 +354,36 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     private bool IsReadable(ByteString key, long modRevision) =>
         FindNewest(key)?.ModRevision == modRevision || (PastVersions.Find(_snapshot, key, modRevision) is { } past && past.ModRevision == modRevision && past.End > CompactedRevision);
 
-    private KeyValue FindExactly(ByteString key, long modRevision) => FindPutAt(key, modRevision)
-        ?? throw new InvalidDataException($"the store has an event with mod revision {modRevision}, but not the key's version for it");
+    private static InvalidDataException Missing(long modRevision) =>
+        new($"the store has an event with mod revision {modRevision}, but not the key's version for it");
 
-    /// <summary>The superseded version that is stored with an event; null if the event has none.</summary>
-    private KeyValue? ReadPrevious(long revision, int sub, ByteString key) =>
-        _snapshot.Read(Family.Events, StoredEvent.Key(revision, sub), key, static (stored, key) =>
-            StoredEvent.ReadPrevious(stored) is { IsEmpty: false } previous ? KeyValueCodec.Read(previous, key) : null);
+    /// <summary>The newest stored version of a key if it has this mod revision. Any other is not copied.</summary>
+    private KeyValue? FindNewestAt(ByteString key, long modRevision) =>
+        _snapshot.Read(Family.Latest, key.Span, (key, modRevision), static (stored, wanted) =>
+            KeyValueCodec.ReadIfAt(LatestEntry.KeyValueOf(stored), wanted.key, wanted.modRevision));
+
+    private KeyValue ReadPut(in StoredEvent change)
+    {
+        // After a large version or none, a new version chain starts. If this version is large too, it is alone in its history entry.
+        var (key, revision) = (change.ChangedKey, change.Revision);
+        return FindNewestAt(key, revision)
+            ?? (change.HasPrevious ? null : PastVersions.ReadInHistory(_snapshot, key, oldest: revision, revision))
+            ?? PastVersions.ReadPutAt(_snapshot, key, revision)
+            ?? throw Missing(revision);
+    }
+
+    /// <summary>The superseded version that is stored with an event, or in the history entry that it names; otherwise null.</summary>
+    private KeyValue? ReadPrevious(in StoredEvent change)
+    {
+        var key = change.ChangedKey;
+        if (change.HasPrevious)
+        {
+            return _snapshot.Read(Family.Events, StoredEvent.Key(change.Revision, change.Sub), key, static (stored, key) =>
+                KeyValueCodec.Read(StoredEvent.ReadPrevious(stored), key));
+        }
+
+        return change.HistoryRevision == 0
+            ? null
+            : PastVersions.ReadInHistory(_snapshot, key, change.HistoryRevision, change.PreviousModRevision);
+    }
 }
