@@ -114,6 +114,7 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         var availability = new AvailabilityChecker(history, health, hasExceededQuota: workload.Size.PeakBytes > scenario.QuotaBytes)
         {
             SmallQuotaVoter = scenario.HasStores ? null : small?.Endpoint,
+            DeliveryOfAllKeys = scenario.HasHugeRevision ? Bounds.Restart : Bounds.Delivery,
         };
         workload.Journal.Record($"the longest delivery of an event: {availability.LongestDelivery().TotalSeconds:F1} s");
         workload.Journal.Report(availability.Violations());

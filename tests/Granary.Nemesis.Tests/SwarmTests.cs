@@ -68,6 +68,14 @@ public sealed class SwarmTests
         Assert.True(_failures.IsEmpty, string.Join('\n', _failures));
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task The_guarantees_hold_with_a_revision_larger_than_the_heap()
+    {
+        await RunAll((GivenSeeds() ?? [Seeds.Next()]).Select(Swarm.DrawWithHugeRevision), defaultJobs: 1);
+        Assert.True(_failures.IsEmpty, string.Join('\n', _failures));
+    }
+
     private static bool IsSelected(Scenario scenario) => Regex.IsMatch($"{scenario}", Pattern);
 
     private static IEnumerable<int>? GivenSeeds() => Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } given
@@ -90,7 +98,10 @@ public sealed class SwarmTests
         _output.WriteLine($"seed {scenario.Seed}: {violations.Count} violations; {run.Statistics}");
         run.Reached.ToList().ForEach(path => _reached.AddOrUpdate(path, 1, static (_, count) => count + 1));
         var reports = Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "nemesis"));
-        var report = Path.Combine(reports.FullName, $"{(scenario.HasStores ? "stores-" : "")}{scenario.Seed}.log");
+        var (prefix, filter) = scenario.HasStores ? ("stores-", " --filter-method '*three_named_stores'")
+            : scenario.HasHugeRevision ? ("huge-", " --filter-method '*larger_than_the_heap'")
+            : ("", "");
+        var report = Path.Combine(reports.FullName, $"{prefix}{scenario.Seed}.log");
         await File.WriteAllLinesAsync(report, [$"{scenario}", .. run.Journal.Entries, .. violations, run.Logs], cancellationToken);
         if (violations.Count == 0)
         {
@@ -102,8 +113,7 @@ public sealed class SwarmTests
             $"{scenario}",
             .. violations.Take(ShownViolations).Select(static one => one[..Math.Min(one.Length, ShownCharacters)]),
             $"{violations.Count} violations; {report} has all, and the members' logs.",
-            $"To repeat the scenario: {SeedVariable}={scenario.Seed} tests/run --native --only Nemesis" +
-                (scenario.HasStores ? " --filter-method '*three_named_stores'" : ""),
+            $"To repeat the scenario: {SeedVariable}={scenario.Seed} tests/run --native --only Nemesis{filter}",
         ];
         _failures.Enqueue(string.Join("\n  ", lines));
     }

@@ -109,7 +109,7 @@ internal sealed class Testbed : IAsyncDisposable
     {
         // With less than a gibibyte free, the store collects blob garbage early.
         var hasMuchData = _scenario.Has(Feature.SteadyOverwrites) || _scenario.HasStores;
-        int? diskMebibytes = _scenario.Has(Feature.PowerCuts) ? null : hasMuchData ? 1024 : 512;
+        int? diskMebibytes = _scenario.Has(Feature.PowerCuts) ? null : _scenario.HasHugeRevision ? 4096 : hasMuchData ? 1024 : 512;
         if (_scenario.Engine == Engine.Postgres)
         {
             var postgres = await PostgresGroup.Start(0, hasWires: true, diskMebibytes, cancellationToken, Settings.CommonFlags);

@@ -22,21 +22,25 @@ public static class Channels
     });
 
     /// <summary>A channel without a reconnect backoff, so that a call fails only if the server is down at that time.</summary>
-    public static GrpcChannel WithoutBackoff(string address, Authority? trusted = null) => GrpcChannel.ForAddress(
-        address,
-        new GrpcChannelOptions
-        {
-            // gRPC leaves the connections of an HttpClient to that client.
-            HttpClient = Http(address, trusted),
-            DisposeHttpClient = true,
-            MaxReceiveMessageSize = null,
-        });
+    /// <inheritdoc cref="Http"/>
+    public static GrpcChannel WithoutBackoff(string address, Authority? trusted = null, Func<int?>? readRate = null)
+    {
+        // gRPC leaves the connections of an HttpClient to that client.
+        var http = Http(address, trusted, readRate);
+        return GrpcChannel.ForAddress(address, new() { HttpClient = http, DisposeHttpClient = true, MaxReceiveMessageSize = null });
+    }
 
     /// <summary>An HTTP client without a timeout.</summary>
     /// <param name="trusted">The CA of an https address.</param>
-    public static HttpClient Http(string address, Authority? trusted = null)
+    /// <param name="readRate">Returns how many bytes per second a connection reads at present; null for no limit.</param>
+    public static HttpClient Http(string address, Authority? trusted = null, Func<int?>? readRate = null)
     {
         var handler = Handler();
+        if (readRate is not null)
+        {
+            handler.PlaintextStreamFilter = (context, _) => new(new ThrottledStream(context.PlaintextStream, readRate));
+        }
+
         handler.SslOptions.CertificateChainPolicy = trusted is null ? null : new X509ChainPolicy
         {
             TrustMode = X509ChainTrustMode.CustomRootTrust,

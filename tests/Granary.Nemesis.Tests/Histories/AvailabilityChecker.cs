@@ -20,6 +20,9 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
     /// <summary>The voter whose own quota is too small. It rejects writes until it has heard from a voter with a larger one.</summary>
     public string? SmallQuotaVoter { get; init; }
 
+    /// <summary>The bound for the watchers of all keys. They need longer if they have to receive a huge revision first.</summary>
+    public TimeSpan DeliveryOfAllKeys { get; init; } = Bounds.Delivery;
+
     public IEnumerable<string> Violations()
     {
         var calls = history.Calls.OrderBy(static call => call.Start).ToList();
@@ -106,12 +109,14 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
             {
                 if (FirstStall(watcher, acknowledged) is { } time)
                 {
-                    var revision = acknowledged.At(time - Bounds.Delivery);
+                    var revision = acknowledged.At(time - DeliveryTo(watcher));
                     yield return $"a watch stalled at a healthy member: {watcher.Name} lacks revision {revision} at {time}";
                 }
             }
         }
     }
+
+    private TimeSpan DeliveryTo(Watcher watcher) => watcher.Key is null ? DeliveryOfAllKeys : Bounds.Delivery;
 
     // Checks just before each response arrives, and before the stream closes.
     private TimeSpan? FirstStall(Watcher watcher, HighestUntil acknowledged)
@@ -119,7 +124,7 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
         foreach (var (index, time) in watcher.Arrivals.Append(watcher.Closed).Index())
         {
             var received = index == 0 ? watcher.Start - 1 : watcher.Responses[index - 1][^1].Revision;
-            var due = time - Bounds.Delivery;
+            var due = time - DeliveryTo(watcher);
             if (due >= watcher.Opened && acknowledged.At(due) > received && !health.MayHaveWaited(watcher.Member, due, time)
                 && !health.Was(watcher.Member, OutageKind.Down, due, time))
             {

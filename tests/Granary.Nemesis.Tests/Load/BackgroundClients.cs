@@ -16,6 +16,10 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
     // Each write of the largest size costs hundreds of megabytes of responses.
     private const int LargePopularValues = 2;
 
+    // The other leases have small IDs, or random ones.
+    private const long HugeLease = long.MaxValue;
+    private const int HugeValueBytes = 1_000_000;
+
     private static readonly Caller Caller = new(-2);
 
     private int _largePopularValues;
@@ -25,13 +29,27 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
     private int OverwrittenKeys =>
         (int)(scenario.OverwrittenBytes / SizeModel.BytesOf("data-00000", Payload.Name(0, 0, OverwrittenValueBytes)));
 
-    /// <summary>Writes the values that are later overwritten.</summary>
+    /// <summary>Writes the values that are later overwritten, and those of the huge revision, which it then deletes.</summary>
     public async Task Fill(CancellationToken cancellationToken)
     {
         foreach (var numbers in Enumerable.Range(0, OverwrittenKeys).Chunk(OverwrittenBytesPerTxn / OverwrittenValueBytes))
         {
             await Eventually.Holds("the store is filled", async () => await Overwrite(numbers, 0) is not null, Generous, cancellationToken);
         }
+
+        if (scenario.HasHugeRevision)
+        {
+            await Await(new Operation.Renew(HugeLease, TimeSpan.FromHours(1)));
+            for (var i = 0; i < scenario.HugeRevisionBytes / (HugeValueBytes + 100); i++)
+            {
+                await Await(new Operation.Write([$"huge-{i:D3}"], NewValue(Caller, HugeValueBytes), HugeLease));
+            }
+
+            await Await(new Operation.Revoke(HugeLease));
+        }
+
+        Task Await(Operation operation) => Eventually.Holds(
+            $"{operation} succeeds", async () => await recorder.Do(Caller, operation, 0) is not null, Generous, cancellationToken);
     }
 
     public Task Run(CancellationToken ending)
@@ -39,7 +57,9 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
         List<Task> clients = [Repeat(0.2, (_, member) => Compact(member)), Repeat(1.5, AbandonLease)];
         clients.AddRange(scenario.Has(Feature.SteadyOverwrites) ? [Repeat(0.2, OverwriteSome)] : []);
         clients.AddRange(scenario.Has(Feature.BulkDeletions) ? [Repeat(4, DeleteInBulk)] : []);
-        clients.AddRange(scenario.Has(Feature.ManyWatchers) ? [Repeat(1, (_, member) => WritePopularKey(member))] : []);
+        clients.AddRange(scenario.Has(Feature.ManyWatchers) || scenario.HasHugeRevision
+            ? [Repeat(1, (_, member) => WritePopularKey(member))]
+            : []);
         return Task.WhenAll(clients);
 
         // A round that waits at a member with a fault delays only the later rounds at that member.

@@ -4,17 +4,18 @@ using Grpc.Net.Client;
 namespace Granary.Nemesis.Tests.Load;
 
 /// <summary>The clients' connections to one member, in every protocol.</summary>
-internal sealed class MemberConnection(string endpoint, string url, Authority? trusted) : IDisposable
+internal sealed class MemberConnection(string endpoint, string url, Authority? trusted, Func<int?>? readRate = null) : IDisposable
 {
     /// <summary>Identifies the member in the history.</summary>
     public string Endpoint => endpoint;
 
-    public GrpcChannel Channel { get; } = Channels.WithoutBackoff(url, trusted);
+    public GrpcChannel Channel { get; } = Channels.WithoutBackoff(url, trusted, readRate);
 
     public HttpClient Http { get; } = Channels.Http(url, trusted);
 
     /// <summary>Returns other connections to the same member, which the caller disposes of.</summary>
-    public MemberConnection OpenAnother() => new(endpoint, url, trusted);
+    /// <param name="limitedRate">Returns how many bytes per second their gRPC channel reads at present; null for no limit.</param>
+    public MemberConnection OpenAnother(Func<int?>? limitedRate = null) => new(endpoint, url, trusted, limitedRate);
 
     public CallInvoker InvokerOf(Protocol protocol) => protocol == Protocol.Json ? new JsonInvoker(Http) : Channel.CreateCallInvoker();
 

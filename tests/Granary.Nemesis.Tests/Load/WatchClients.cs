@@ -13,6 +13,7 @@ internal sealed class WatchClients(
     public const string PopularKey = "popular";
 
     private const int ManyWatchers = 500;
+    private const int SteadyBytesPerSecond = 2 << 20;
 
     private static readonly TimeSpan SlowRead = TimeSpan.FromSeconds(3);
 
@@ -20,6 +21,7 @@ internal sealed class WatchClients(
     private readonly ConcurrentBag<Watcher> _streams = [];
     private readonly List<(Client Client, Task Running)> _clients = [];
     private MemberConnection? _ofCrowd;
+    private MemberConnection? _ofSteadyReader;
     private volatile bool _isFinishing;
 
     /// <summary>The streams that have ended, which is all of them after <see cref="Stop"/>.</summary>
@@ -40,9 +42,17 @@ internal sealed class WatchClients(
         }
 
         var crowded = members[random.Next(members.Count)];
-        for (var i = 0; i < (hasSlowReaders ? 2 : 0); i++)
+        if (hasSlowReaders)
         {
-            Add(new Client(i == 0 ? crowded : members[0], caller, Key: null, IsSlow: true));
+            _ofSteadyReader = members[0].OpenAnother(() => _isFinishing ? null : SteadyBytesPerSecond);
+            Add(new Client(crowded, caller, Key: null, IsSlow: true));
+            Add(new Client(_ofSteadyReader, caller, Key: null, IsSlow: true) { IsSteady = true });
+        }
+
+        // It shares a member with the slow readers of the huge revision, and must not wait for them.
+        if (scenario.HasHugeRevision)
+        {
+            Add(new Client(members[0], caller, PopularKey, IsSlow: false));
         }
 
         // On a shared connection, all other calls would wait while this process reads the crowd's gigabytes.
@@ -66,8 +76,11 @@ internal sealed class WatchClients(
             "all watchers have every event",
             () => _clients.TrueForAll(one => one.Client.Next > (one.Client.Key is null ? revision : ofPopularKey)));
 
-        Task Await(string what, Func<bool> condition) =>
-            Eventually.Holds(what, () => Task.FromResult(condition()), Bounds.Convergence, cancellationToken);
+        Task Await(string what, Func<bool> condition)
+        {
+            var timeout = scenario.HasHugeRevision ? Extended : Bounds.Convergence;
+            return Eventually.Holds(what, () => Task.FromResult(condition()), timeout, cancellationToken);
+        }
     }
 
     /// <summary>Reads the history that each member has retained, up to the last revision.</summary>
@@ -98,6 +111,7 @@ internal sealed class WatchClients(
         await Stop().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _ending.Dispose();
         _ofCrowd?.Dispose();
+        _ofSteadyReader?.Dispose();
     }
 
     private async Task Run(Client client)
@@ -140,7 +154,8 @@ internal sealed class WatchClients(
                     break;
                 }
 
-                await Task.Delay(client.IsSlow && !_isFinishing ? SlowRead : TimeSpan.Zero, cancellationToken);
+                var pauses = client is { IsSlow: true, IsSteady: false } && !_isFinishing;
+                await Task.Delay(pauses ? SlowRead : TimeSpan.Zero, cancellationToken);
             }
         }
         catch (Exception exception) when (cancellationToken.IsCancellationRequested
@@ -172,5 +187,8 @@ internal sealed class WatchClients(
         public long Next { get; set; } = 1;
 
         public bool IsWatching { get; set; }
+
+        /// <summary>Whether its connection is slow. Other slow clients pause between responses.</summary>
+        public bool IsSteady { get; init; }
     }
 }

@@ -63,7 +63,7 @@ internal enum Feature
     /// <summary>Hundreds of streams at one member watch one key.</summary>
     ManyWatchers,
 
-    /// <summary>Some watchers pause for seconds between responses.</summary>
+    /// <summary>Some watchers pause for seconds between responses, and one reads steadily over a slow connection.</summary>
     SlowReaders,
 
     /// <summary>The watchers and half of the clients send <c>hasleader</c>.</summary>

@@ -7,6 +7,8 @@ namespace Granary.Nemesis.Tests.Scenarios;
 /// <param name="directory">A directory that all members share, for keys and the backup.</param>
 internal sealed class MemberSettings(Scenario scenario, string directory)
 {
+    public const long SmallHeapBytes = 384 << 20;
+
     private const long FarTooSmallQuota = 64 << 10;
 
     private readonly Random _random = scenario.RandomOf(part: 1);
@@ -41,10 +43,10 @@ internal sealed class MemberSettings(Scenario scenario, string directory)
         AddIf(IsOn(UnequalSettings), "--watch-stream-buffer-bytes=64KiB");
 
         // One slow reader can then hold the whole watch budget, and a large revision exceeds it.
-        AddIf(scenario.Has(SlowReaders) && !scenario.Has(ManyWatchers), "--answer-memory-bytes=2MiB");
+        AddIf(scenario.Has(SlowReaders) && !scenario.Has(ManyWatchers) && !scenario.HasHugeRevision, "--answer-memory-bytes=2MiB");
         if (scenario.Has(SmallHeap))
         {
-            server.Variables["DOTNET_GCHeapHardLimit"] = $"{384 << 20:x}";
+            server.Variables["DOTNET_GCHeapHardLimit"] = $"{SmallHeapBytes:x}";
         }
 
         if (Authority is null)

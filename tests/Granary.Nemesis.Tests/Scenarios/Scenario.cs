@@ -17,6 +17,11 @@ internal sealed record Scenario(int Seed, Engine Engine, int Voters)
 
     public bool HasStores => Stores.Count > 0;
 
+    /// <summary>The size of the values that one revocation deletes just before the calls and the faults start.</summary>
+    public long HugeRevisionBytes { get; init; }
+
+    public bool HasHugeRevision => HugeRevisionBytes > 0;
+
     public IReadOnlySet<Feature> Features { get; init; } = new HashSet<Feature>();
 
     public int MaxValueBytes { get; init; } = 100;
@@ -37,7 +42,7 @@ internal sealed record Scenario(int Seed, Engine Engine, int Voters)
     public long HistoryBytes => Math.Max(OverwrittenBytes / 4, (2 << 20) + (4L * MaxValueBytes));
 
     /// <summary>The size within which the load keeps the data and its history. Nine keys can have values of the largest size.</summary>
-    public long MaxStoreBytes => OverwrittenBytes + (9L * MaxValueBytes) + (1 << 20) + HistoryBytes;
+    public long MaxStoreBytes => HugeRevisionBytes + OverwrittenBytes + (9L * MaxValueBytes) + (1 << 20) + HistoryBytes;
 
     /// <summary>The quota. A tight one leaves a margin for writes that the load has not yet accounted for.</summary>
     public long QuotaBytes => Has(Feature.TightQuota) ? MaxStoreBytes + (MaxStoreBytes / 20) + (1 << 20) : 2L << 30;
@@ -52,7 +57,7 @@ internal sealed record Scenario(int Seed, Engine Engine, int Voters)
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
         $"seed {Seed}: {Engine}, {Voters} voters, {ReadReplicas} read replicas, values up to {MaxValueBytes} bytes; " +
-        $"{(HasStores ? "named stores; " : "")}" +
+        $"{(HasStores ? "named stores; " : "")}{(HasHugeRevision ? "a huge revision; " : "")}" +
         $"{string.Join(", ", Features.Order())}; {string.Join(", ", Plan.Select(static step => string.Join(" + ", step)))}");
 }
 

@@ -56,6 +56,19 @@ internal static class Swarm
         PlannedFault[] Step(Fault fault) => [new(fault, TimeSpan.FromSeconds(Pick(random, 0, 1, 4)))];
     }
 
+    /// <summary>Draws faults for watchers with previous values, slow and fast, of a revision that is larger than the heap.</summary>
+    public static Scenario DrawWithHugeRevision(int seed)
+    {
+        var random = RandomOf(seed, part: 6);
+        var isCluster = random.Next(3) > 0;
+        var scenario = new Scenario(seed, isCluster ? Engine.Raft : Engine.Embedded, Voters: isCluster ? 3 : 1)
+        {
+            HugeRevisionBytes = MemberSettings.SmallHeapBytes + (16 << 20),
+            Features = new HashSet<Feature> { SmallHeap, SlowReaders, Revocations },
+        };
+        return scenario with { Plan = DrawPlan(scenario, random) };
+    }
+
     /// <summary>The seed is hashed, because the first values of <see cref="Random"/> are linear in it.</summary>
     public static Random RandomOf(int seed, int part) =>
         new(BitConverter.ToInt32(SHA256.HashData([.. BitConverter.GetBytes(seed), .. BitConverter.GetBytes(part)])));
