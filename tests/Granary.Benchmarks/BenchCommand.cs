@@ -23,6 +23,7 @@ internal static class BenchCommand
         CompareCommand.CreateRestart(),
         CompareCommand.CreateScale(),
         CompareCommand.CreateWatch(),
+        CompareCommand.CreateCatchUp(),
         CompareCommand.CreateSnapshot(),
         CompareCommand.CreateCompaction(),
         CompareCommand.CreateLease(),

@@ -101,6 +101,19 @@ internal static class CompareCommand
             new WatchComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
     }
 
+    public static Command CreateCatchUp()
+    {
+        var rounds = RoundsOption();
+        var engine = new Option<string>("--engine") { Description = "Granary's engine.", DefaultValueFactory = _ => "embedded" };
+        engine.AcceptOnlyFromAmong("embedded", "memory", "raft", "postgres");
+        return MeasuringCommand.Create(
+            "catch-up",
+            "Compare the rate at which a watcher reads history with that of the writers, and with etcd's.",
+            [rounds, engine],
+            (parsed, quick, report, token) =>
+                new CatchUpComparison(Options(quick, parsed.GetValue(rounds)), parsed.GetValue(engine)!, report).Run(token));
+    }
+
     public static Command CreateSnapshot()
     {
         var rounds = RoundsOption();

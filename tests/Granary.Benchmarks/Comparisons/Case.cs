@@ -8,14 +8,21 @@ internal sealed record Case(string Title, Workload Workload, int Clients)
     private const int Objects = 20_000;
 
     public static Case ApiServer { get; } =
-        new("Kubernetes, recorded objects, 100 clients", Workload.ApiServer, 100) { RateTarget = 1.5, CpuTarget = 0.6 };
+        new("Kubernetes, recorded objects, 100 clients", Workload.ApiServer, 100) { RateTarget = 1.8, P99Target = 1 };
 
     public static IReadOnlyList<Case> All { get; } =
     [
         ApiServer,
+        new("Kubernetes, recorded objects, no pages", Workload.ApiServerWithoutPages, 100) { RateTarget = 2 },
+        new("Kubernetes, recorded objects, mutual TLS", Workload.ApiServer, 100) { Tls = TlsMode.Mutual, RateTarget = 1.5 },
+        new("Kubernetes, recorded objects, mutual TLS, etcd's HTTP on another port", Workload.ApiServer, 100)
+        {
+            Tls = TlsMode.MutualWithSeparateHttp,
+            RateTarget = 1.5,
+        },
         new("Kubernetes, 4 KB, 100 clients", Workload.Kubernetes, 100) { ObjectBytes = 4096, RateTarget = 1.5, CpuTarget = 0.6 },
-        new("Kubernetes, 16 KB, 100 clients", Workload.Kubernetes, 100) { ObjectBytes = 16_384, RateTarget = 1.5, CpuTarget = 0.6 },
-        new("put, 4 KB, 100 clients", Workload.Put, 100) { ObjectBytes = 4096, RateTarget = 1.5 },
+        new("Kubernetes, 16 KB, 100 clients", Workload.Kubernetes, 100) { ObjectBytes = 16_384, RateTarget = 1.25 },
+        new("put, 4 KB, 100 clients", Workload.Put, 100) { ObjectBytes = 4096, RateTarget = 1.6 },
         new("page of 500 keys, 4 KB, 10 clients", Workload.Page, 10) { ObjectBytes = 4096, RateTarget = 1.5 },
         new("put, 1 client", Workload.Put, 1) { RateTarget = 1.3 },
         new("put, 100 clients", Workload.Put, 100) { RateTarget = 1.6, P99Target = 0.8, CpuTarget = 0.5, RssTarget = 1.2 },
@@ -34,6 +41,10 @@ internal sealed record Case(string Title, Workload Workload, int Clients)
     /// </summary>
     public int? ObjectBytes { get; init; }
 
+    public TlsMode Tls { get; init; }
+
+    public bool IsRecorded => Workload is Workload.ApiServer or Workload.ApiServerWithoutPages;
+
     public double? RateTarget { get; init; }
 
     public double? P99Target { get; init; }
@@ -45,7 +56,7 @@ internal sealed record Case(string Title, Workload Workload, int Clients)
     /// <summary>The cases whose title starts with the given text.</summary>
     public static IReadOnlyList<Case> Beginning(string title) => [.. All.Where(one => one.Title.StartsWith(title, StringComparison.Ordinal))];
 
-    public KeySpace NewKeys() => Workload == Workload.ApiServer ? KeySpace.OfKubernetes(Objects)
+    public KeySpace NewKeys() => IsRecorded ? KeySpace.OfKubernetes(Objects)
         : ObjectBytes is { } bytes ? new KeySpace(Objects, keyBytes: 64, bytes, seed: 1)
         : Comparison.KeySpace(Comparison.Keys);
 

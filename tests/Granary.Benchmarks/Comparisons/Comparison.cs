@@ -26,13 +26,14 @@ internal sealed class Comparison(CompareOptions options, Report report)
 
     public static void WriteRows(ComparisonTable table, Case one, Rounds<LoadResult> rounds, bool isPrincipal)
     {
-        rounds.Row(table, "req/s", "F0", Better.More, r => r.RequestsPerSecond, isPrincipal, one.RateTarget);
+        table.Row("req/s", "F0", Better.More, RateOf(rounds.Other), RateOf(rounds.Ours), isPrincipal, one.RateTarget);
         rounds.Row(table, "p50, ms", "F2", Better.Less, r => r.P50Milliseconds);
         rounds.Row(table, "p99, ms", "F2", Better.Less, r => r.P99Milliseconds, isPrincipal, one.P99Target);
         rounds.Row(table, "slowest request, ms", "F0", Better.Less, r => r.MaxMilliseconds);
-        if (one.Workload is Workload.Kubernetes or Workload.ApiServer)
+        if (rounds.Ours[0].EventsPerSecond is not null)
         {
             rounds.Row(table, "events/s", "F0", Better.More, r => r.EventsPerSecond!.Value);
+            table.Row("watches behind at the end, s", "F2", Better.Neither, LagOf(rounds.Other), LagOf(rounds.Ours));
         }
 
         rounds.Row(table, "server CPU, µs/op", "F1", Better.Less, r => r.ServerCpuMicrosecondsPerRequest!.Value, isPrincipal, one.CpuTarget);
@@ -41,4 +42,9 @@ internal sealed class Comparison(CompareOptions options, Report report)
         table.Row("errors", "F0", Better.Neither, rounds.Other.Sum(r => r.Errors), rounds.Ours.Sum(r => r.Errors));
         rounds.Row(table, "CPU used by others, %", "F0", Better.Neither, r => 100 * r.OthersCpuShare);
     }
+
+    private static double RateOf(IReadOnlyList<LoadResult> rounds) =>
+        rounds.Any(static round => round.HasFailed) ? double.NaN : Median.Of(rounds, static round => round.RequestsPerSecond);
+
+    private static double LagOf(IReadOnlyList<LoadResult> rounds) => Math.Max(0, rounds.Max(static round => round.WatchLagSeconds!.Value));
 }

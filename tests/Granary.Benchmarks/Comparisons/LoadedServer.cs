@@ -9,8 +9,8 @@ namespace Granary.Benchmarks.Comparisons;
 /// </summary>
 internal sealed class LoadedServer : IAsyncDisposable
 {
-    // Small values are never compacted.
-    private const string Quota = "--quota-backend-bytes=8589934592";
+    /// <summary>Small values are never compacted.</summary>
+    public const string Quota = "--quota-backend-bytes=8589934592";
 
     private static readonly TimeSpan WarmupOfTurn = TimeSpan.FromMilliseconds(500);
 
@@ -18,13 +18,14 @@ internal sealed class LoadedServer : IAsyncDisposable
     private readonly bool _hasObjects;
     private LoadOptions _load;
 
-    private LoadedServer(Server server, Case work, KeySpace keys, CompareOptions options)
+    private LoadedServer(Server server, Case work, KeySpace keys, CompareOptions options, MutualTls? tls)
     {
         _server = server;
         _hasObjects = work.ObjectBytes is not null;
         _load = new LoadOptions
         {
-            Endpoints = [Endpoint],
+            Endpoints = [tls?.Endpoint ?? Endpoint],
+            Credentials = tls?.Credentials,
             Workload = work.Workload,
             Clients = work.Clients,
             Connections = work.Connections,
@@ -32,8 +33,8 @@ internal sealed class LoadedServer : IAsyncDisposable
             Warmup = options.Warmup,
 
             // Such a turn has two compactions, and the time to finish the second.
-            Duration = options.Duration * (work.Workload == Workload.ApiServer ? 2.5 : 1),
-            CompactionInterval = work.Workload == Workload.ApiServer ? options.Duration : null,
+            Duration = options.Duration * (work.IsRecorded ? 2.5 : 1),
+            CompactionInterval = work.IsRecorded ? options.Duration : null,
             ServerProcessId = server.ProcessId,
         };
     }
@@ -42,8 +43,22 @@ internal sealed class LoadedServer : IAsyncDisposable
 
     public Uri Endpoint => new(_server.Address);
 
-    public static async Task<LoadedServer> Start(Product product, Case work, KeySpace keys, CompareOptions options, CancellationToken cancellationToken, params string[] flags) =>
-        new(await Server.Start(product, cancellationToken, [Quota, .. flags]), work, keys, options);
+    public static async Task<LoadedServer> Start(
+        Product product, Case work, KeySpace keys, CompareOptions options, CancellationToken cancellationToken, params string[] flags)
+    {
+        var server = Server.NotStarted(product, [Quota, .. flags]);
+        try
+        {
+            var tls = work.Tls == TlsMode.None ? null : MutualTls.AddTo(server, work.Tls == TlsMode.MutualWithSeparateHttp);
+            await server.StartAgain(cancellationToken);
+            return new LoadedServer(server, work, keys, options, tls);
+        }
+        catch
+        {
+            await server.DisposeAsync();
+            throw;
+        }
+    }
 
     /// <summary>Measures one turn. Before the first, the server is filled with all keys and warmed up under the load.</summary>
     public async Task<LoadResult> Turn(CancellationToken cancellationToken)

@@ -8,6 +8,9 @@ namespace Granary.Benchmarks.Load;
 /// <param name="Token">The user's token, or null.</param>
 internal sealed record Credentials(string? AuthorityFile = null, string? Token = null)
 {
+    /// <summary>The PEM files of the client's certificate, if the server requires one.</summary>
+    public (string CertificateFile, string KeyFile)? Client { get; init; }
+
     public SslClientAuthenticationOptions Tls()
     {
         if (AuthorityFile is null)
@@ -17,6 +20,10 @@ internal sealed record Credentials(string? AuthorityFile = null, string? Token =
 
         var policy = new X509ChainPolicy { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
         policy.CustomTrustStore.ImportFromPemFile(AuthorityFile);
-        return new SslClientAuthenticationOptions { CertificateChainPolicy = policy };
+        return new SslClientAuthenticationOptions
+        {
+            CertificateChainPolicy = policy,
+            ClientCertificates = Client is var (certificate, key) ? [X509Certificate2.CreateFromPemFile(certificate, key)] : null,
+        };
     }
 }

@@ -23,7 +23,6 @@ internal sealed class KeySpace
         Seed = seed;
         Count = keys;
         _firstKey = Encoding.ASCII.GetBytes(prefix + new string('0', digits).PadLeft(keyBytes, 'k'));
-        Prefixes = [.. Enumerable.Range('0', 10).Select(digit => ByteString.CopyFrom([.. _firstKey[..^digits], (byte)digit]))];
 
         var random = new Random(seed);
         var value = new byte[valueBytes];
@@ -52,9 +51,6 @@ internal sealed class KeySpace
 
     public int Count { get; }
 
-    /// <summary>Prefixes that together cover all keys: one for each first digit.</summary>
-    public IReadOnlyList<ByteString> Prefixes { get; }
-
     /// <summary>
     /// Builds a key. Keys are not cached: with millions of them, garbage collection would stall the load, and the server would be blamed.
     /// </summary>
@@ -70,4 +66,7 @@ internal sealed class KeySpace
     }
 
     public ByteString Value(int index) => _values[index % _values.Length];
+
+    /// <summary>A random value with the size of a key's first one. An object's size hardly changes when it is updated.</summary>
+    public ByteString NextValue(int index, Random random) => Value(index + (KubernetesObjects.SizeCount * random.Next(_values.Length)));
 }

@@ -14,6 +14,9 @@ internal static class KubernetesObjects
     // Twelve quantiles of the pods' sizes, and a lease for every three pods.
     private static readonly int[] Sizes = [6553, 3976, 9229, 472, 4175, 8534, 4473, 472, 7225, 4557, 7069, 472, 5185, 11_276, 5767, 472];
 
+    /// <summary>Values whose numbers differ by a multiple of this have the same size.</summary>
+    public static int SizeCount => Sizes.Length;
+
     public static ByteString Value(int number, Random random)
     {
         var size = Sizes[number % Sizes.Length];

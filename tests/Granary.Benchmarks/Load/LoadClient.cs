@@ -65,8 +65,8 @@ internal sealed class LoadClient
             Workload.List => List(KeysPerList, cancellationToken),
             Workload.Kubernetes or Workload.ApiServer when _pagesLeft > 0 || IsOneOutOf(PageOneOutOf * PagesPerList) =>
                 NextPage(cancellationToken),
-            Workload.ApiServer when IsOneOutOf(GetOneOutOf) => Range(index, cancellationToken),
-            Workload.Kubernetes or Workload.ApiServer => Update(index, cancellationToken),
+            Workload.ApiServer or Workload.ApiServerWithoutPages when IsOneOutOf(GetOneOutOf) => Range(index, cancellationToken),
+            Workload.Kubernetes or Workload.ApiServer or Workload.ApiServerWithoutPages => Update(index, cancellationToken),
             _ => Range(index, cancellationToken),
         };
     }
@@ -128,7 +128,7 @@ internal sealed class LoadClient
     {
         _compare.Key = _put.Key = _range.Key = _keys.Key(index);
         _compare.ModRevision = Volatile.Read(ref _revisions[index]);
-        _put.Value = RandomValue();
+        _put.Value = _keys.NextValue(index, _random);
         _put.Lease = _leases?.Of(index) ?? 0;
         using var call = _kv.TxnAsync(_update, cancellationToken: cancellationToken);
         var response = await call.ResponseAsync;

@@ -18,6 +18,12 @@ internal sealed record LoadResult(
     double OthersCpuShare,
     double? EventsPerSecond)
 {
+    /// <summary>For how long the clients had written when the load ended, beyond what the watches had received.</summary>
+    public double? WatchLagSeconds { get; init; }
+
+    /// <summary>Whether the watches ended behind. The server has then done only a part of the work, and its rate means nothing.</summary>
+    public bool HasFailed => WatchLagSeconds > 1;
+
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
         $"{RequestsPerSecond:F0} req/s, p50 {P50Milliseconds:F2} ms, p99 {P99Milliseconds:F2} ms, max {MaxMilliseconds:F1} ms, errors {Errors}, client CPU {ClientCpuMicrosecondsPerRequest:F1} µs/op")
@@ -25,5 +31,7 @@ internal sealed record LoadResult(
             ? string.Create(CultureInfo.InvariantCulture, $", server CPU {cpu:F1} µs/op, RSS {ServerRssMegabytes:F0} MB, other processes {OthersCpuShare:P0} of the CPUs")
             : "")
         + (EventsPerSecond is { } events ? string.Create(CultureInfo.InvariantCulture, $", {events:F0} events/s") : "")
+        + (WatchLagSeconds is { } lag ? string.Create(CultureInfo.InvariantCulture, $", watches {lag:F2} s behind") : "")
+        + (HasFailed ? ": FAILED" : "")
         + (FirstError is null ? "" : $", first error: {FirstError}");
 }

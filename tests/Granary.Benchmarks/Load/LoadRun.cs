@@ -49,17 +49,19 @@ internal sealed class LoadRun : IDisposable
 
     private async Task<LoadResult> Run(LoadOptions options, Connection[] connections, DirectCalls[] calls, CancellationToken cancellationToken)
     {
-        var (isKubernetes, isApiServer) = (options.Workload == Workload.Kubernetes, options.Workload == Workload.ApiServer);
+        var isKubernetes = options.Workload == Workload.Kubernetes;
+        var isApiServer = options.Workload is Workload.ApiServer or Workload.ApiServerWithoutPages;
         var revisions = isApiServer ? await ReadRevisions(connections[0], options.Keys, cancellationToken) : new long[options.Keys.Count];
         var leases = isKubernetes ? await LeasesOfKeys.Attach(connections, options.Keys, revisions, cancellationToken) : null;
         await using var watches =
-            isKubernetes || isApiServer ? await PrefixWatches.Open(connections, options.Keys, cancellationToken) : null;
+            isKubernetes || isApiServer ? await RangeWatches.Open(connections, options.Keys, cancellationToken) : null;
         using var compactions = new PeriodicTimer(options.CompactionInterval ?? Timeout.InfiniteTimeSpan);
         var compacting = options.CompactionInterval is null ? Task.CompletedTask : Compact(connections[0], compactions, cancellationToken);
         LoadClient[] clients = [.. Enumerable.Range(options.Turn * options.Clients, options.Clients).Select(number =>
             new LoadClient(calls[number % calls.Length], options.Workload, options.Keys, number, revisions, leases))];
         var calling = Array.ConvertAll(clients, client => Task.Run(() => CallOverAndOver(client), CancellationToken.None));
         Func<LoadResult> result;
+        double? lag;
         try
         {
             await Task.Delay(options.Warmup, cancellationToken);
@@ -73,6 +75,8 @@ internal sealed class LoadRun : IDisposable
             _measuring = false;
             var elapsed = Stopwatch.GetElapsedTime(start);
             result = Result(elapsed, own, server, Sample(options.ServerProcessId), machine, watches?.Events - events);
+            var updates = clients.Sum(static client => client.Updates);
+            lag = (updates - watches?.Events) / (updates / (options.Warmup + elapsed).TotalSeconds);
         }
         finally
         {
@@ -83,9 +87,14 @@ internal sealed class LoadRun : IDisposable
             await Task.WhenAll([.. calling, compacting]);
         }
 
-        // A server whose watches fall behind has done only a part of the work.
-        await (watches?.HaveSeen(clients.Sum(static client => client.Updates), cancellationToken) ?? Task.CompletedTask);
-        return result();
+        // Watches that are behind may also have been compacted.
+        var measured = result() with { WatchLagSeconds = lag };
+        if (watches is not null && !measured.HasFailed)
+        {
+            await watches.HaveSeen(clients.Sum(static client => client.Updates), cancellationToken);
+        }
+
+        return measured;
     }
 
     private static async Task<long[]> ReadRevisions(Connection connection, KeySpace keys, CancellationToken cancellationToken)

@@ -32,4 +32,7 @@ internal enum Workload
 
     /// <summary>Like <see cref="Kubernetes"/>, but as recorded from kube-apiserver: no leases, and every tenth request is a get.</summary>
     ApiServer,
+
+    /// <summary>Like <see cref="ApiServer"/>, but without pages, as when the API server lists from its watch cache.</summary>
+    ApiServerWithoutPages,
 }

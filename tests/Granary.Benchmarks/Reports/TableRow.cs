@@ -21,15 +21,17 @@ internal sealed record TableRow(
     [property: JsonIgnore] bool IsPrincipal)
 {
     [JsonIgnore]
-    public string OtherText => Other.ToString(Format, CultureInfo.InvariantCulture);
+    public string OtherText => TextOf(Other);
 
     [JsonIgnore]
-    public string OursText => Ours.ToString(Format, CultureInfo.InvariantCulture);
+    public string OursText => TextOf(Ours);
 
     [JsonIgnore]
-    public string RatioText => Ratio is { } ratio ? ratio.ToString("F2", CultureInfo.InvariantCulture) + "×" : "–";
+    public string RatioText => Ratio is { } ratio and not double.NaN ? ratio.ToString("F2", CultureInfo.InvariantCulture) + "×" : "–";
 
     /// <summary>How many times better ours is than the baseline; null if a chart cannot show that number.</summary>
     [JsonIgnore]
     public double? Gain => Ratio is > 0 and < double.PositiveInfinity ? Better == Better.More ? Ratio : 1 / Ratio : null;
+
+    private string TextOf(double value) => double.IsNaN(value) ? "failed" : value.ToString(Format, CultureInfo.InvariantCulture);
 }

@@ -5,11 +5,11 @@ using Grpc.Core;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>
-/// Watches that together cover every key of a key space and count their events. There is one for each first digit, on its own stream.
-/// </summary>
-internal sealed class PrefixWatches : IAsyncDisposable
+/// <summary>Ten watches that count their events. Each has a tenth of the keys, and its own stream.</summary>
+internal sealed class RangeWatches : IAsyncDisposable
 {
+    private const int Count = 10;
+
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
     private readonly CancellationTokenSource _ending = new();
@@ -17,7 +17,7 @@ internal sealed class PrefixWatches : IAsyncDisposable
     private readonly List<Task> _reading = [];
     private long _events;
 
-    private PrefixWatches()
+    private RangeWatches()
     {
     }
 
@@ -25,14 +25,20 @@ internal sealed class PrefixWatches : IAsyncDisposable
     public long Events => Interlocked.Read(ref _events);
 
     /// <summary>Returns when the server has created all watches, so that they miss no later write.</summary>
-    public static async Task<PrefixWatches> Open(Connection[] connections, KeySpace keys, CancellationToken cancellationToken)
+    public static async Task<RangeWatches> Open(Connection[] connections, KeySpace keys, CancellationToken cancellationToken)
     {
-        var watches = new PrefixWatches();
+        var watches = new RangeWatches();
         try
         {
-            for (var number = 0; number < keys.Prefixes.Count; number++)
+            for (var number = 0; number < Count; number++)
             {
-                await watches.Add(connections[number % connections.Length], keys.Prefixes[number], cancellationToken);
+                var create = new WatchCreateRequest
+                {
+                    Key = keys.Key(number * keys.Count / Count),
+                    RangeEnd = ByteString.CopyFrom([.. keys.Key(((number + 1) * keys.Count / Count) - 1).Span, 0]),
+                    PrevKv = true,
+                };
+                await watches.Add(connections[number % connections.Length], create, cancellationToken);
             }
 
             return watches;
@@ -69,11 +75,10 @@ internal sealed class PrefixWatches : IAsyncDisposable
         _ending.Dispose();
     }
 
-    private async Task Add(Connection connection, ByteString prefix, CancellationToken cancellationToken)
+    private async Task Add(Connection connection, WatchCreateRequest create, CancellationToken cancellationToken)
     {
         var stream = connection.Watch.Watch(cancellationToken: _ending.Token);
         _streams.Add(stream);
-        var create = new WatchCreateRequest { Key = prefix, RangeEnd = After(prefix), PrevKv = true };
         await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, cancellationToken);
         if (!await stream.ResponseStream.MoveNext(cancellationToken) || !stream.ResponseStream.Current.Created)
         {
@@ -104,7 +109,4 @@ internal sealed class PrefixWatches : IAsyncDisposable
 
         throw new InvalidOperationException($"A watch ended: {responses.Current?.CancelReason}");
     }
-
-    // No prefix of a key space ends in 0xFF.
-    private static ByteString After(ByteString prefix) => ByteString.CopyFrom([.. prefix.Span[..^1], (byte)(prefix[^1] + 1)]);
 }
