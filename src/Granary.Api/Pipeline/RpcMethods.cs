@@ -69,11 +69,14 @@ internal sealed class RpcMethods
                 Maintenance.Descriptor, "MoveLeader", maintenance.MoveLeader, MethodRules.Unlimited),
             Unary<DowngradeRequest, DowngradeResponse>(Maintenance.Descriptor, "Downgrade", maintenance.Downgrade),
 
-            Unary<MemberAddRequest, MemberAddResponse>(Cluster.Descriptor, "MemberAdd", cluster.MemberAdd),
-            Unary<MemberRemoveRequest, MemberRemoveResponse>(Cluster.Descriptor, "MemberRemove", cluster.MemberRemove),
-            Unary<MemberUpdateRequest, MemberUpdateResponse>(Cluster.Descriptor, "MemberUpdate", cluster.MemberUpdate),
+            Unary<MemberAddRequest, MemberAddResponse>(Cluster.Descriptor, "MemberAdd", cluster.MemberAdd, MethodRules.Unlimited),
+            Unary<MemberRemoveRequest, MemberRemoveResponse>(
+                Cluster.Descriptor, "MemberRemove", cluster.MemberRemove, MethodRules.Unlimited),
+            Unary<MemberUpdateRequest, MemberUpdateResponse>(
+                Cluster.Descriptor, "MemberUpdate", cluster.MemberUpdate, MethodRules.Unlimited),
             Unary<MemberListRequest, MemberListResponse>(Cluster.Descriptor, "MemberList", cluster.MemberList),
-            Unary<MemberPromoteRequest, MemberPromoteResponse>(Cluster.Descriptor, "MemberPromote", cluster.MemberPromote),
+            Unary<MemberPromoteRequest, MemberPromoteResponse>(
+                Cluster.Descriptor, "MemberPromote", cluster.MemberPromote, MethodRules.Unlimited),
 
             Unary<AuthEnableRequest, AuthEnableResponse>(Auth.Descriptor, "AuthEnable", auth.AuthEnable),
             Unary<AuthDisableRequest, AuthDisableResponse>(Auth.Descriptor, "AuthDisable", auth.AuthDisable),

@@ -9,7 +9,11 @@ using Grpc.Core;
 namespace Granary.Api.Services;
 
 /// <summary>The Cluster service.</summary>
-internal sealed class ClusterService(Callers callers, ReadBarrier barrier, LocalMember member, IMembers members)
+/// <remarks>
+/// Only a change's read barrier has the request timeout. The engine bounds the change itself, and the first one at a single server also
+/// converts its log, which takes as long as it needs.
+/// </remarks>
+internal sealed class ClusterService(Callers callers, ReadBarrier barrier, LocalMember member, IMembers members, RequestDeadlines deadlines)
 {
     public async Task<MemberListResponse> MemberList(MemberListRequest request, CallContext call)
     {
@@ -26,7 +30,7 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     {
         EtcdException.ThrowIf(request.PeerURLs.Count == 0 || !request.PeerURLs.All(IsPeerUrl) ? EtcdError.BadMemberUrls : null);
         callers.Admin(call);
-        await BeginChange(call);
+        await deadlines.Run(barrier.Pass, call.CancellationToken);
         var added = await members.Add(request.PeerURLs, request.IsLearner);
         return new MemberAddResponse { Header = member.Complete(new ResponseHeader()), Member = added, Members = { await members.List(mustBeCurrent: true) } };
     }
@@ -34,7 +38,7 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     public async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, CallContext call)
     {
         callers.Admin(call);
-        await BeginChange(call);
+        await deadlines.Run(barrier.Pass, call.CancellationToken);
         await members.Remove(request.ID);
         return new MemberRemoveResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
@@ -42,7 +46,7 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     public async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, CallContext call)
     {
         var caller = callers.Admin(call);
-        await BeginChange(call);
+        await deadlines.Run(barrier.Pass, call.CancellationToken);
         await members.SetPeerUrls(request.ID, request.PeerURLs, caller);
         return new MemberUpdateResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
@@ -50,16 +54,9 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     public async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, CallContext call)
     {
         callers.Admin(call);
-        await BeginChange(call);
-        await members.Promote(request.ID, call.Deadline.Token);
+        await deadlines.Run(barrier.Pass, call.CancellationToken);
+        await members.Promote(request.ID, call.CancellationToken);
         return new MemberPromoteResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
-    }
-
-    // The engine's own timeouts bound a change. The first one at a single server also converts its log, which takes as long as it needs.
-    private async Task BeginChange(CallContext call)
-    {
-        await barrier.Pass(call.Deadline);
-        call.Deadline.Stop();
     }
 
     // Accepts only a scheme, a host and a port.
