@@ -81,22 +81,7 @@ public sealed class HelpTests
     [Trait(Tier.Name, Tier.Native)]
     public async Task The_command_reference_is_the_current_help()
     {
-        string[][] commands =
-        [
-            [], ["serve"], ["status"], ["top"], ["ranges", "list"], ["ranges", "split"], ["ranges", "merge"], ["limit", "set"], ["limit", "list"], ["limit", "remove"],
-            ["streams"], ["streams", "skip"],
-            .. "create list set delete undelete move drain rebalance recover".Split(' ').Select(static verb => (string[])["store", verb]),
-            ["snapshot", "restore"], ["snapshot", "status"], ["backup", "restore"], ["backup", "recover"], ["backup", "changes"], ["backup", "list"], ["backup", "verify"],
-            ["import"], ["check"], ["whoami"], ["completion"],
-        ];
-        var expected = "# Commands\n\n<!-- Generated from the help. To update: GRANARY_WRITE_DOCS=1 tests/run --only Server --filter-class '*HelpTests' -->\n\n"
-            + "This page has the output of `--help` for each command. [Configuration](flags.md) describes the forms of values and how Granary treats each flag of etcd.\n";
-        foreach (var command in commands)
-        {
-            var help = (await Tool.Granary(Cancellation, [.. command, "--help"])).Output.Split('\n').Select(static line => line.TrimEnd());
-            expected += $"\n## {string.Join(' ', ["granary", .. command])}\n\n```text\n{string.Join('\n', help).Trim()}\n```\n";
-        }
-
+        var expected = await CommandReference.Generate(Cancellation);
         var path = Path.Combine(Repository.Root, "docs", "reference", "commands.md");
         if (Environment.GetEnvironmentVariable("GRANARY_WRITE_DOCS") == "1")
         {
