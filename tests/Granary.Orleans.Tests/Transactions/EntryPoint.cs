@@ -1,0 +1,22 @@
+using System.Globalization;
+using Microsoft.Extensions.Hosting;
+using Xunit.MicrosoftTestingPlatform;
+
+namespace Granary.Orleans.Tests.Transactions;
+
+/// <summary>Runs the tests. With <c>silo</c>, it is a <see cref="BankSilo"/> that a test can kill.</summary>
+internal static class EntryPoint
+{
+    public static string Program => Path.Combine(AppContext.BaseDirectory, typeof(EntryPoint).Assembly.GetName().Name!);
+
+    public static async Task<int> Main(string[] args)
+    {
+        if (args is not ["silo", var store, var name, var port])
+        {
+            return await TestPlatformTestFramework.RunAsync(args, SelfRegisteredExtensions.AddSelfRegisteredExtensions);
+        }
+
+        await BankSilo.Build(store, name, int.Parse(port, CultureInfo.InvariantCulture)).RunAsync();
+        return 0;
+    }
+}
