@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>Executes the manual's recovery procedures step by step. docs/internals/failures.md lists where the others are tested.</summary>
+/// <summary>Executes the manual's recovery procedures step by step. This suite's README lists where the others are tested.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class RecoveryProcedureTests : GroupTest
 {

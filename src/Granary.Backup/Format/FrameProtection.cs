@@ -7,7 +7,8 @@ namespace Granary.Backup.Format;
 
 /// <summary>
 /// The header of a framed object, and the protection of its frames: a CRC-32C, or AES-256-GCM with a key. Each tag also covers the header, the object's name,
-/// the frame's number and its length word, so frames cannot be reordered, cut off or moved to another object. docs/internals/backup.md has the layout.
+/// the frame's number and its length word, so frames cannot be reordered, cut off or moved to another object.
+/// The README of this folder has the layout.
 /// </summary>
 internal sealed class FrameProtection : IDisposable
 {

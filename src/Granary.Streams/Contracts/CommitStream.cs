@@ -56,6 +56,10 @@ public static class CommitStream
     /// Returns the ID of the stream of all commits at one silo. It is superseded by <see cref="OfPrefix(string)"/>: its subscriptions can
     /// be lost when any silo fails, and it can skip commits. A sequence token from one stream is valid on every other.
     /// </summary>
+    /// <remarks>
+    /// It skips commits after a minute of failed deliveries, and a large commit arrives without its events. Its subscriptions are kept in
+    /// memory, in the grain storage named <c>granary</c>, and not in the application's <c>PubSubStore</c>.
+    /// </remarks>
     public static StreamId Of(SiloAddress silo) => StreamId.Create(Namespace, silo.ToParsableString());
 
     /// <summary>Returns the ID of a silo's watch stream, to which only its watch hub can subscribe.</summary>

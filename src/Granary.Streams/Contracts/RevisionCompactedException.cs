@@ -6,6 +6,10 @@ namespace Granary.Streams;
 /// Passed to a subscriber's <c>OnErrorAsync</c> when revisions that it has not received were compacted. When that method returns, the
 /// subscription continues at <see cref="CompactedRevision"/>.
 /// </summary>
+/// <remarks>
+/// The handler may instead resume with a token, or unsubscribe. The exception means that events may be lost, so it can also occur if the
+/// compacted revisions had none for the stream. No other error reaches <c>OnErrorAsync</c>.
+/// </remarks>
 [GenerateSerializer, Alias("Granary.RevisionCompactedException")]
 public sealed class RevisionCompactedException : DataNotAvailableException
 {

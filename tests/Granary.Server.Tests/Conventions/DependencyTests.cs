@@ -4,7 +4,7 @@ using Granary.TestSupport;
 
 namespace Granary.Server.Tests.Conventions;
 
-/// <summary>The direction of the dependencies between the product's projects, as docs/internals/architecture.md describes it.</summary>
+/// <summary>The direction of the dependencies between the product's projects, as src/README.md describes it.</summary>
 public sealed class DependencyTests
 {
     // Each project, with the projects that it may use. It may also use everything that those may use.
