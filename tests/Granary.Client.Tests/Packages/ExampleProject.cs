@@ -16,15 +16,7 @@ internal sealed class ExampleProject : IDisposable
     public ExampleProject(PackageFeed feed, string framework, params string[] packages)
     {
         _framework = framework;
-
-        // Granary's packages are restored to a private folder, because the shared one would keep a stale version of them.
-        Write("nuget.config", $"""
-            <configuration>
-              <config><add key="globalPackagesFolder" value="packages" /></config>
-              <packageSources><add key="here" value="{feed.Folder}" /></packageSources>
-              <fallbackPackageFolders><add key="others" value="{SharedPackages}" /></fallbackPackageFolders>
-            </configuration>
-            """);
+        Write("nuget.config", NuGetConfig(feed.Folder));
         Write("example.csproj", $"""
             <Project Sdk="{SdkFor(packages[0])}">
               <PropertyGroup>
@@ -53,6 +45,16 @@ internal sealed class ExampleProject : IDisposable
 
     public static IEnumerable<string> CodeBlocks(string page, string language) =>
         page.Split($"```{language}").Skip(1).Select(static rest => rest.Split("```")[0]);
+
+    /// <summary>Restores Granary's packages to a private folder, because the shared one would keep a stale version of them.</summary>
+    /// <param name="source">A folder to add to the user's package sources.</param>
+    public static string NuGetConfig(string? source) => $"""
+        <configuration>
+          <config><add key="globalPackagesFolder" value="packages" /></config>
+          <packageSources>{(source is null ? "" : $"<add key='here' value='{source}' />")}</packageSources>
+          <fallbackPackageFolders><add key="others" value="{SharedPackages}" /></fallbackPackageFolders>
+        </configuration>
+        """;
 
     public void Write(string file, string text) => File.WriteAllText(Path.Combine(Folder, file), text);
 

@@ -6,6 +6,8 @@ namespace Granary.Client.Tests.Packages;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
 {
+    private const string QuickStartFeed = "~/granary-feed";
+
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -74,6 +76,63 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     }
 
     [Fact]
+    public async Task The_quick_start_prints_what_its_page_shows()
+    {
+        var page = new ManualPage("dotnet/quick-start.md");
+        Assert.Equal($"dotnet pack Actors.sln -c Release -o {QuickStartFeed}\n", page.CodeUnder("Build the packages"));
+
+        // The source goes into a private configuration, and not into the user's.
+        var folder = Directory.CreateTempSubdirectory("granary-quick-start-");
+        try
+        {
+            await File.WriteAllTextAsync(Path.Combine(folder.FullName, "nuget.config"), ExampleProject.NuGetConfig(null), Cancellation);
+            var commands = page.CodeUnder("Create a project")
+                .Replace(QuickStartFeed, $"'{feed.Folder}' --configfile nuget.config", StringComparison.Ordinal);
+            await PackageFeed.Run(folder.FullName, "sh", "-ec", commands);
+
+            var project = Path.Combine(folder.FullName, "Jobs");
+            var steps = ExampleProject.CodeBlocks(page.Text, "csharp").Zip(ExampleProject.CodeBlocks(page.Text, "text")).ToList();
+            Assert.Equal(2, steps.Count);
+            foreach (var (program, output) in steps)
+            {
+                await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), program, Cancellation);
+                Assert.Equal(output.Trim(), (await PackageFeed.Run(project, "dotnet", "run")).Trim());
+            }
+        }
+        finally
+        {
+            folder.Delete(recursive: true);
+        }
+    }
+
+    [Fact]
+    public async Task An_Orleans_client_subscribes_without_the_libraries_of_RocksDB()
+    {
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Granary.Streams", "Microsoft.Orleans.Client");
+        project.Write("example.cs", new ManualPage("dotnet/streams.md").CodeUnder("Orleans clients"));
+        var gateway = $"127.0.0.1:{LoopbackPorts.Take()}";
+        project.Edit("127.0.0.1:30000", gateway);
+        var program = await project.Build();
+        Assert.Empty(Directory.GetFiles(Path.GetDirectoryName(program)!, "*rocksdb*", SearchOption.AllDirectories));
+
+        await using var server = await Server.Start(Product.Granary, Cancellation, $"--listen-orleans-url=http://{gateway}");
+        await using var client = new GranaryClient(server.Address);
+        await using var example = new RunningExample(program, []);
+
+        // The subscription starts at an unknown time, so the key changes until the client reports it.
+        await example.RunUntil(Eventually.Holds(
+            "the client reports a change",
+            async () =>
+            {
+                await client.PutAsync("config/color", "blue", cancellationToken: Cancellation);
+                return example.Lines.Any(static line => line.StartsWith("changed at revision ", StringComparison.Ordinal));
+            },
+            RunningExample.StartTimeout,
+            Cancellation));
+        await example.Terminate();
+    }
+
+    [Fact]
     public async Task The_example_of_the_server_runs_its_grain_and_serves_the_example_of_the_Orleans_client()
     {
         using var project = new ExampleProject(feed, "net10.0", "Granary.Server", "Granary.Orleans");
@@ -100,7 +159,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         var pages = Directory.GetFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories).Append("README.md");
         var programs = pages.SelectMany(ProgramsIn).Distinct().ToList();
         Assert.NotEmpty(programs);
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Server", "Granary.Testing");
         foreach (var program in programs)
         {
             project.Write("example.cs", program);
@@ -112,7 +171,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     public async Task The_example_of_a_subscription_keeps_its_copy_across_a_kill()
     {
         using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
-        project.Write("example.cs", ProgramsIn("docs/dotnet/streams.md").First());
+        project.Write("example.cs", new ManualPage("dotnet/streams.md").CodeUnder("Explicit subscriptions"));
         await using var server = Server.NotStarted(Product.Granary);
         server.Program = await project.Build();
         await server.StartAgain(Cancellation);

@@ -8,6 +8,9 @@ internal sealed class RunningExample(string program, string[] arguments, params 
     /// <summary>The time allowed for a start. The examples are not precompiled, and other suites run concurrently.</summary>
     public static TimeSpan StartTimeout { get; } = TimeSpan.FromMinutes(2);
 
+    /// <summary>The program's recent output.</summary>
+    public IReadOnlyCollection<string> Lines => _daemon.Lines;
+
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Waits for a task, and fails with the program's output if the program exits first.</summary>
