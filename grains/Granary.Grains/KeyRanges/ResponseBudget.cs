@@ -222,7 +222,13 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
             {
                 Silo.Waiting.Remove(node);
                 budget._waiting--;
-                budget.Admit(node.Value.Reservation);
+
+                // A call that has ended may still be in the queue, and would never release an admission.
+                if (!node.Value.Reservation.IsDisposed)
+                {
+                    budget.Admit(node.Value.Reservation);
+                }
+
                 node.Value.Admitted.SetResult();
             }
         }

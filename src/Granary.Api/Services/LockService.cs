@@ -40,7 +40,8 @@ internal sealed class LockService(
         }
         catch when (isNew)
         {
-            // Remove the key, so that other clients do not wait for a caller that is gone.
+            // Remove the key, so that other clients do not wait for a caller that is gone. The removal has a deadline, as in etcd: much
+            // later, it could delete the key of a retry that has acquired the lock with the same lease.
             var removal = new DeleteRangeRequest { Key = key };
             await deadlines.Run(deadline => keyspace.DeleteRange(removal, caller, deadline), CancellationToken.None);
             throw;

@@ -35,6 +35,19 @@ public sealed class ResponseBudgetTests
     }
 
     [Fact]
+    public async Task A_reservation_that_is_released_while_it_waits_takes_nothing()
+    {
+        var budget = new ResponseBudget(8 * Small, maxReading: 1);
+        ResponseReservation first = new(budget), second = new(budget);
+        Assert.True(first.TryTake());
+        var waiting = second.Take(Cancellation);
+        second.Dispose();
+        first.Dispose();
+        await waiting;
+        Assert.Equal(0, budget.Bytes);
+    }
+
+    [Fact]
     public async Task A_named_store_waits_at_half_of_the_budget_and_does_not_hold_up_another()
     {
         var silo = new ResponseBudget(8 * Small, maxReading: 10);

@@ -57,7 +57,7 @@ internal sealed class ExactlyOnceWrites(
 
                 if (calls.IsInDoubt(call, leader) && await FindInLog(attempt, deadline.Token) is { } applied)
                 {
-                    return (await WriteResponses.Rebuild(write, applied, deadline.Token), leader);
+                    return (await WriteResponses.Rebuild(write, applied, deadline), leader);
                 }
 
                 return (await call, leader);

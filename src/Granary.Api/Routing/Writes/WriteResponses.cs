@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Api.Calls;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Errors;
 using Granary.Storage.Replicas.Outcomes;
@@ -10,20 +11,21 @@ namespace Granary.Api.Routing.Writes;
 internal static class WriteResponses
 {
     /// <summary>Builds a response from history. If the budget is exhausted, it waits for memory and starts over.</summary>
-    public static async Task<T> Rebuild<T>(LeaderWrite<T> write, AppliedWrite applied, CancellationToken cancellationToken)
+    public static async Task<T> Rebuild<T>(LeaderWrite<T> write, AppliedWrite applied, RequestDeadline deadline)
     {
         var reservation = write.Reservation;
         while (true)
         {
             try
             {
+                using var paused = write.IsLong ? deadline.Pause() : default;
                 var response = write.Rebuild(applied with { OnRead = reservation?.NewCounter() });
                 reservation?.EndReading();
                 return response;
             }
             catch (RetryException) when (reservation is not null)
             {
-                await WaitForMemory(reservation, cancellationToken);
+                await WaitForMemory(reservation, deadline.Token);
             }
             catch (EtcdException)
             {
