@@ -124,7 +124,7 @@ public sealed class CertificateTests : IDisposable
                     }
 
                     DistinguishedNames.CommonName(certificate);
-                    if (clients.Error(certificate, chain) is null)
+                    if (clients.Error(certificate, chain, out _) is null)
                     {
                         Assert.Equal(good.Subject, certificate.Subject);
                         Assert.Equal(good.GetPublicKeyString(), certificate.GetPublicKeyString());

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Grpc.Net.Client;
@@ -30,10 +31,22 @@ public static class Channels
         return GrpcChannel.ForAddress(address, new() { HttpClient = http, DisposeHttpClient = true, MaxReceiveMessageSize = null });
     }
 
+    /// <summary>A channel that presents a client certificate, and reaches every host name on the loopback address.</summary>
+    public static GrpcChannel WithCertificate(string address, Authority trusted, (string CertificateFile, string KeyFile) client)
+    {
+        var handler = Trusting(trusted);
+        handler.ConnectCallback = ToLoopback;
+        handler.SslOptions.ClientCertificates = [X509Certificate2.CreateFromPemFile(client.CertificateFile, client.KeyFile)];
+        return GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpClient = new HttpClient(handler), DisposeHttpClient = true });
+    }
+
     /// <summary>An HTTP client without a timeout.</summary>
     /// <param name="trusted">The CA of an https address.</param>
     /// <param name="readRate">Returns how many bytes per second a connection reads at present; null for no limit.</param>
-    public static HttpClient Http(string address, Authority? trusted = null, Func<int?>? readRate = null)
+    public static HttpClient Http(string address, Authority? trusted = null, Func<int?>? readRate = null) =>
+        new(Trusting(trusted, readRate)) { BaseAddress = new Uri(address), Timeout = Timeout.InfiniteTimeSpan };
+
+    private static SocketsHttpHandler Trusting(Authority? trusted, Func<int?>? readRate = null)
     {
         var handler = Handler();
         if (readRate is not null)
@@ -47,7 +60,14 @@ public static class Channels
             CustomTrustStore = { X509CertificateLoader.LoadCertificateFromFile(trusted.CertificateFile) },
             RevocationMode = X509RevocationMode.NoCheck,
         };
-        return new HttpClient(handler) { BaseAddress = new Uri(address), Timeout = Timeout.InfiniteTimeSpan };
+        return handler;
+    }
+
+    private static async ValueTask<Stream> ToLoopback(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        await socket.ConnectAsync(IPAddress.Loopback, context.DnsEndPoint.Port, cancellationToken);
+        return new NetworkStream(socket, ownsSocket: true);
     }
 
     private static SocketsHttpHandler Handler() => new() { UseProxy = false, EnableMultipleHttp2Connections = true };

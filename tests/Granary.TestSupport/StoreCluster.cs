@@ -58,6 +58,29 @@ public sealed class StoreCluster(RaftGroup group) : IDisposable
         return server;
     }
 
+    /// <summary>Gives a member TLS and routing by name. Its certificate has only its own names, and it trusts that CA's clients.</summary>
+    public static void ServeTls(Server member, Authority authority)
+    {
+        var (certificate, key) = authority.Issue(member.MemberName, $"*.{member.MemberName}.test");
+        string[] flags =
+        [
+            $"--listen-client-urls=https://{member.Endpoint}", $"--advertise-client-urls=https://{member.Endpoint}",
+            $"--cert-file={certificate}", $"--key-file={key}", $"--trusted-ca-file={authority.CertificateFile}",
+            $"--advertise-store-urls={UrlByName("{store}", member)}",
+        ];
+        Array.ForEach(flags, member.Flags.Add);
+    }
+
+    public static string UrlByName(string store, Server member) =>
+        $"https://{store}.{member.MemberName}.test:{new Uri(member.Address).Port}";
+
+    /// <summary>The arguments with which a command reaches the default store of a member with TLS, as root.</summary>
+    public static string[] TlsArguments(Server member, Authority authority)
+    {
+        var (certificate, key) = authority.Issue("root");
+        return [$"--endpoints=https://{member.Endpoint}", $"--cacert={authority.CertificateFile}", $"--cert={certificate}", $"--key={key}"];
+    }
+
     /// <summary>The port that is reserved for a store, without an offset.</summary>
     public int PortOf(string store)
     {
@@ -82,9 +105,11 @@ public sealed class StoreCluster(RaftGroup group) : IDisposable
     public string AddressOf(string store, Server server) => $"http://{EndpointOf(store, server)}";
 
     /// <summary>Opens a channel to a store at one member. It is disposed of with this object.</summary>
-    public GrpcChannel Connect(string store, Server server)
+    public GrpcChannel Connect(string store, Server server) => Own(Channels.WithoutBackoff(AddressOf(store, server)));
+
+    /// <summary>Disposes of a channel with this object.</summary>
+    public GrpcChannel Own(GrpcChannel channel)
     {
-        var channel = Channels.WithoutBackoff(AddressOf(store, server));
         lock (_owned)
         {
             _owned.Add(channel);

@@ -22,8 +22,8 @@ internal static class AuditedStoreRequest
 
     private static (string Name, string Value)[]? FieldsOf(IMessage request) => request switch
     {
-        StoreCreateRequest { DryRun: false } create => [("of", create.Name), ClientsOf(create.Settings)],
-        StoreSetRequest set => [("of", set.Name), ClientsOf(set.Settings)],
+        StoreCreateRequest { DryRun: false } create => [("of", create.Name), ClientsOf(create.Settings), TrustOf(create.Settings)],
+        StoreSetRequest set => [("of", set.Name), ClientsOf(set.Settings), TrustOf(set.Settings)],
         StoreDeleteRequest delete => [("of", delete.Name), ("action", delete.Purge ? "purge" : "")],
         StoreUndeleteRequest undelete => [("of", undelete.Name)],
         StoreMoveRequest move => [("of", move.Name), ("from", move.From), ("to", move.To)],
@@ -33,6 +33,9 @@ internal static class AuditedStoreRequest
         StoreRebalanceRequest { DryRun: false } or StoreUploadRequest { Offset: 0 } => [],
         _ => null,
     };
+
+    private static (string, string) TrustOf(StoreSettings? settings) =>
+        ("action", settings?.Trust is { } trust ? (trust.Certificates.Count > 0 ? "own CAs" : "server's CAs") : "");
 
     private static (string, string) ClientsOf(StoreSettings? settings) =>
         ("clients", settings?.Clients is { } clients ? string.Join(',', clients.CommonNames.DefaultIfEmpty("*")) : "");

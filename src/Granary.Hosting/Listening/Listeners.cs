@@ -158,13 +158,14 @@ internal static class Listeners
             listen.Use(next => connection => traffic.Serve(connection, next));
         }
 
+        var router = listen.ApplicationServices.GetService<IConnectionRouter>();
         if (feature.IsSecure)
         {
-            listen.Secure(listen.ApplicationServices.GetRequiredService<ServerTls>(), options.Tls);
+            listen.Secure(listen.ApplicationServices.GetRequiredService<ServerTls>(), options.Tls, router);
         }
 
         listen.ServeBoth(feature, options.RequestHeadersTimeout);
-        if (listen.ApplicationServices.GetService<IConnectionRouter>() is { } router)
+        if (router is not null)
         {
             listen.Use(next => connection => router.Serve(connection, next));
         }

@@ -16,22 +16,26 @@ internal static class SecurePort
 
     private static readonly byte[] PlaintextResponse = "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"u8.ToArray();
 
-    public static void Secure(this ListenOptions listen, ServerTls tls, TlsOptions options)
+    public static void Secure(this ListenOptions listen, ServerTls tls, TlsOptions options, IConnectionRouter? router)
     {
         listen.Protocols = HttpProtocols.Http1AndHttp2;
         listen.Use(next => connection => Observe(connection, next, tls.Rejections));
         listen.UseHttps(new TlsHandshakeCallbackOptions
         {
-            OnConnection = context => new(tls.ForHandshake(context.Connection.Features.GetRequiredFeature<HandshakeAttempt>())),
+            OnConnection = context => new(tls.ForHandshake(
+                context.Connection.Features.GetRequiredFeature<HandshakeAttempt>(),
+                router?.AuthoritiesOf(context.Connection, context.ClientHelloInfo.ServerName))),
             HandshakeTimeout = HandshakeTimeout,
         });
         listen.Use(next => connection =>
         {
-            connection.Features.GetRequiredFeature<HandshakeAttempt>().HasSucceeded = true;
+            var attempt = connection.Features.GetRequiredFeature<HandshakeAttempt>();
+            attempt.HasSucceeded = true;
 
             // Otherwise each request of the connection would carry an execution context.
             HandshakeAttempt.Current = null;
-            if (options.ClientCertAuth && connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is { } certificate)
+            var namesUser = options.ClientCertAuth || attempt.StoreAuthority is not null;
+            if (namesUser && connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is { } certificate)
             {
                 connection.Features.Set(new CertificateUser(DistinguishedNames.CommonName(certificate)));
             }

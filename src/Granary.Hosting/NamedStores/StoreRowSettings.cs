@@ -1,8 +1,10 @@
+using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using Granary.Mvcc;
 using Granary.Protos.Admin;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
+using Granary.Security.Tls;
 using Granary.Settings;
 
 namespace Granary.Hosting.NamedStores;
@@ -26,6 +28,7 @@ internal static partial class StoreRowSettings
         QuotaBytes = row.QuotaBytes,
         Retention = new StoreRetention { Milliseconds = row.RetentionMilliseconds, Revisions = row.RetentionRevisions },
         Clients = new StoreClients { CommonNames = { row.AllowedClients } },
+        Trust = new StoreTrust { Certificates = { row.TrustedCas } },
     };
 
     /// <summary>Returns a new row with a member's defaults.</summary>
@@ -81,11 +84,43 @@ internal static partial class StoreRowSettings
             Require(
                 names.Count <= MaxClients && names.All(static name => name.Length is > 0 and <= MaxClientLength),
                 $"a store allows at most {MaxClients} clients, each with a common name of 1 to {MaxClientLength} characters");
-            Require(
-                member.Tls.RequiresClientCertificate || names.All(static name => name == AnyClient),
-                "no client could connect, because this member verifies no client certificates: start it with --trusted-ca-file");
             row.AllowedClients.Clear();
             row.AllowedClients.Add(names.Distinct());
+        }
+
+        if (settings.Trust is { } trust)
+        {
+            CheckTrust(trust, member);
+            row.TrustedCas.Clear();
+            row.TrustedCas.Add(trust.Certificates.Distinct());
+        }
+
+        if (settings.Clients is not null || settings.Trust is not null)
+        {
+            Require(
+                member.Tls.RequiresClientCertificate || row.TrustedCas.Count > 0 || row.AllowedClients.All(static one => one == AnyClient),
+                "no client could connect, because this member verifies no client certificates: give it or the store a --trusted-ca-file");
+        }
+    }
+
+    private static void CheckTrust(StoreTrust trust, ServerOptions member)
+    {
+        if (trust.Certificates.Count == 0)
+        {
+            return;
+        }
+
+        Require(
+            member.ListenClientUrls.Any(static url => url.IsSecure),
+            "a store's CAs need TLS: start the members with an https:// URL in --listen-client-urls");
+        try
+        {
+            StoreAuthorities.Check(StoreAuthorities.Load(trust.Certificates.Select(static der => der.Memory)));
+        }
+        catch (Exception exception) when (exception is FormatException or CryptographicException)
+        {
+            var reason = exception is FormatException ? exception.Message : "one is not a certificate in DER";
+            throw CatalogErrors.Invalid($"the store's CAs cannot be used: {reason}");
         }
     }
 

@@ -43,6 +43,7 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
             throw CatalogErrors.Refused($"the cluster has {MaxStores} stores, including deleted ones, which is the limit: purge one");
         }
 
+        RequireSupported(store);
         RequireUnique(store);
         Placement.Place(store, isCountExact);
         state.Stores.Add(store);
@@ -103,6 +104,15 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
         }
 
         store.TryForce(member.Id);
+    }
+
+    /// <summary>Refuses the settings that a member of an earlier release would ignore.</summary>
+    public void RequireSupported(StoreRow store)
+    {
+        if (store.TrustedCas.Count > 0)
+        {
+            RequireVersion(ClusterVersion.Tenants, "a store's own CAs, rates and URLs need");
+        }
     }
 
     public void RequireUnique(StoreRow store)

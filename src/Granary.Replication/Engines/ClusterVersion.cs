@@ -29,6 +29,9 @@ public static class ClusterVersion
     /// <summary>Adds zones, repair and retired ports to the catalog, and the record that bumps a recovered store's revision.</summary>
     public const int StoreRepair = 5;
 
+    /// <summary>Adds a named store's own CAs, rates and advertised URLs, and the grain call that bumps the revision.</summary>
+    public const int Tenants = 5;
+
     /// <summary>The highest version that this release supports. Only the tests of rolling upgrades set it, to emulate the next release.</summary>
     public static int Supported { get; internal set; } = StoreRepair;
 

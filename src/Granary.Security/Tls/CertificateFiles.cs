@@ -40,25 +40,60 @@ internal sealed record CertificateFiles(SslStreamCertificateContext Server, X509
         var own = Use(file, setting, _ => WithKey(chain, key, keyFile));
         chain.RemoveAt(0);
 
-        var sendsNames = SystemTls.CanSendAuthorityNames
-            && clientAuthorities?.Sum(static authority => authority.SubjectName.RawData.Length) <= MaxAuthorityNameBytes;
-        var trust = sendsNames ? SslCertificateTrust.CreateForX509Collection(clientAuthorities!, sendTrustInHandshake: true) : null;
-        return Use(file, setting, _ => SslStreamCertificateContext.Create(own, chain, offline: true, trust));
+        return Use(file, setting, _ => ContextOf(own, chain, clientAuthorities));
     }
+
+    /// <summary>Returns the same files with other CAs of clients.</summary>
+    public CertificateFiles Trusting(X509Certificate2Collection authorities) =>
+        new(ContextOf(Server.TargetCertificate, [.. Server.IntermediateCertificates], authorities), authorities, Revoked);
 
     /// <exception cref="SettingsException">The file cannot be used.</exception>
     public static RevocationList ReadRevoked(string? file, string setting) => file is null ? RevocationList.Empty : Use(file, setting, RevocationList.Parse);
 
     /// <summary>Reads all certificates of a file.</summary>
     /// <exception cref="SettingsException">The file cannot be used.</exception>
-    public static X509Certificate2Collection ReadAll(string file, string setting) => Use(file, setting, static bytes =>
+    public static X509Certificate2Collection ReadAll(string file, string setting) => Use(file, setting, Parse);
+
+    /// <exception cref="FormatException">The file's content has no certificate.</exception>
+    public static X509Certificate2Collection Parse(byte[] bytes)
     {
         var blocks = Pem.Blocks(bytes);
         X509Certificate2Collection certificates = [.. blocks.Where(static block => block.Label == "CERTIFICATE").Select(static block => X509CertificateLoader.LoadCertificate(block.Der))];
         return certificates.Count > 0 ? certificates
             : blocks is [var first, ..] ? throw new FormatException($"it contains a {first.Label}, not a certificate")
             : throw new FormatException("it contains no certificate in PEM. Convert DER with `openssl x509 -inform der`, and PKCS#12 with `openssl pkcs12 -nokeys`");
-    });
+    }
+
+    /// <summary>Parses a file, and reports a failure with the names of the file and its flag.</summary>
+    public static T Use<T>(string file, string setting, Func<byte[], T> read)
+    {
+        try
+        {
+            return new FileInfo(file) is { Exists: true, Length: > MaxFileBytes }
+                ? throw new FormatException("it is larger than 64 MiB")
+                : read(File.ReadAllBytes(file));
+        }
+        catch (Exception exception) when (exception is FormatException or CryptographicException or IOException or UnauthorizedAccessException
+            or ArgumentException or NotSupportedException)
+        {
+            var problem = exception switch
+            {
+                FormatException => exception.Message,
+                IOException or UnauthorizedAccessException => SystemErrors.OfFile(exception, file),
+                _ => "it contains a certificate that is damaged or of an unsupported kind. Inspect it with `openssl x509 -text -in FILE`",
+            };
+            throw new SettingsException($"--{setting}: {file} cannot be used: {problem}");
+        }
+    }
+
+    private static SslStreamCertificateContext ContextOf(
+        X509Certificate2 own, X509Certificate2Collection chain, X509Certificate2Collection? clientAuthorities)
+    {
+        var sendsNames = SystemTls.CanSendAuthorityNames
+            && clientAuthorities?.Sum(static authority => authority.SubjectName.RawData.Length) <= MaxAuthorityNameBytes;
+        var trust = sendsNames ? SslCertificateTrust.CreateForX509Collection(clientAuthorities!, sendTrustInHandshake: true) : null;
+        return SslStreamCertificateContext.Create(own, chain, offline: true, trust);
+    }
 
     private static string ReadKey(byte[] bytes)
     {
@@ -106,25 +141,6 @@ internal sealed record CertificateFiles(SslStreamCertificateContext Server, X509
         catch (Exception exception) when (exception is CryptographicException or ArgumentException or NotSupportedException)
         {
             return null;
-        }
-    }
-
-    private static T Use<T>(string file, string setting, Func<byte[], T> read)
-    {
-        try
-        {
-            return new FileInfo(file) is { Exists: true, Length: > MaxFileBytes } ? throw new FormatException("it is larger than 64 MiB") : read(File.ReadAllBytes(file));
-        }
-        catch (Exception exception) when (exception is FormatException or CryptographicException or IOException or UnauthorizedAccessException or ArgumentException
-            or NotSupportedException)
-        {
-            var problem = exception switch
-            {
-                FormatException => exception.Message,
-                IOException or UnauthorizedAccessException => SystemErrors.OfFile(exception, file),
-                _ => "it contains a certificate that is damaged or of an unsupported kind. Inspect it with `openssl x509 -text -in FILE`",
-            };
-            throw new SettingsException($"--{setting}: {file} cannot be used: {problem}");
         }
     }
 }

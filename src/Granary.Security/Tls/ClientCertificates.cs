@@ -5,7 +5,8 @@ using Granary.Settings;
 namespace Granary.Security.Tls;
 
 /// <summary>Validates client certificates as Go's crypto/tls does, and then checks the allowed host names and the revocation list.</summary>
-internal sealed class ClientCertificates(TlsOptions options, CertificateFiles files, IntermediateCache intermediates)
+/// <param name="intermediates">Null if no session is resumed.</param>
+internal sealed class ClientCertificates(TlsOptions options, CertificateFiles files, IntermediateCache? intermediates)
 {
     private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
 
@@ -19,14 +20,16 @@ internal sealed class ClientCertificates(TlsOptions options, CertificateFiles fi
     /// <summary>Returns why a client is rejected, or null.</summary>
     /// <param name="certificate">The client's certificate, if it sent one.</param>
     /// <param name="built">The chain that the handshake built with <see cref="Policy"/>.</param>
-    public string? Error(X509Certificate2? certificate, X509Chain? built)
+    /// <param name="authority">The trusted CA at which its chain ends.</param>
+    public string? Error(X509Certificate2? certificate, X509Chain? built, out X509Certificate2? authority)
     {
+        authority = null;
         if (certificate is null || built is null)
         {
             return "the client sent no certificate";
         }
 
-        var (chain, error) = ChainTrust.Verify(certificate, built, files.Authorities, intermediates.Of(certificate));
+        var (chain, error) = ChainTrust.Verify(certificate, built, files.Authorities, intermediates?.Of(certificate));
         error ??= chain.All(static link => ChainTrust.AllowsUsage(link, ClientAuthentication))
             ? null
             : "the extended key usage of the certificate or of its CA does not allow clientAuth";
@@ -36,7 +39,8 @@ internal sealed class ClientCertificates(TlsOptions options, CertificateFiles fi
         error ??= files.Revoked.Error(chain);
         if (error is null)
         {
-            intermediates.Add(chain);
+            intermediates?.Add(chain);
+            authority = chain[^1];
         }
 
         return error;

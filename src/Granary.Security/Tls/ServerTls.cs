@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Granary.Platform;
@@ -50,9 +51,11 @@ internal sealed partial class ServerTls
 
     /// <summary>Returns the options for one handshake, which record in the attempt why a client is rejected.</summary>
     /// <remarks>After a HelloRetryRequest, .NET may ask again, and it then rejects any validation callback but the first.</remarks>
-    public SslServerAuthenticationOptions ForHandshake(HandshakeAttempt attempt) => attempt.Options ??= CreateOptions(attempt);
+    /// <param name="ofStore">The CAs that replace the server's. The same object must stand for the same CAs.</param>
+    public SslServerAuthenticationOptions ForHandshake(HandshakeAttempt attempt, X509Certificate2Collection? ofStore = null) =>
+        attempt.Options ??= CreateOptions(attempt, ofStore);
 
-    private SslServerAuthenticationOptions CreateOptions(HandshakeAttempt attempt)
+    private SslServerAuthenticationOptions CreateOptions(HandshakeAttempt attempt, X509Certificate2Collection? ofStore)
     {
         if (_time.GetElapsedTime(Interlocked.Read(ref _lookedAt)) >= PollInterval && _looking.TryEnter())
         {
@@ -66,10 +69,10 @@ internal sealed partial class ServerTls
             }
         }
 
-        var (server, clients) = _current;
+        var (files, clients) = ofStore is null ? _current : MaterialOf(ofStore);
         var options = new SslServerAuthenticationOptions
         {
-            ServerCertificateContext = server,
+            ServerCertificateContext = files.Server,
             EnabledSslProtocols = _options.Protocols,
             CipherSuitesPolicy = _suites,
             CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
@@ -79,13 +82,31 @@ internal sealed partial class ServerTls
         if (clients is not null)
         {
             options.ClientCertificateRequired = true;
-            options.AllowTlsResume = !_intermediates.IsFull;
+
+            // A store's own CA resumes no session. Its holder could fill the cache of intermediates, which all clients share.
+            options.AllowTlsResume = ofStore is null && !_intermediates.IsFull;
             options.CertificateChainPolicy = clients.Policy;
             options.RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
-                attempt.Accepts(certificate as X509Certificate2, clients.Error(certificate as X509Certificate2, chain));
+            {
+                var error = clients.Error(certificate as X509Certificate2, chain, out var authority);
+                attempt.StoreAuthority = ofStore is null ? null : authority?.RawData;
+                var hint = error is null || ofStore is null ? null : " (the store has its own CAs)";
+                return attempt.Accepts(certificate as X509Certificate2, error is null ? null : error + hint);
+            };
         }
 
         return options;
+    }
+
+    // The allowed host names describe the clients of the server's CAs. The revocation list applies to every issuer that it names.
+    private Material MaterialOf(X509Certificate2Collection ofStore)
+    {
+        var current = _current;
+        return current.OfStores.GetValue(ofStore, authorities =>
+        {
+            var files = current.Files.Trusting(authorities);
+            return new Material(files, new ClientCertificates(new TlsOptions(), files, intermediates: null));
+        });
     }
 
     private void ReloadIfChanged()
@@ -101,7 +122,7 @@ internal sealed partial class ServerTls
         try
         {
             _current = Read();
-            Log.ReadAgain(_logger, _current.Server.TargetCertificate.NotAfter);
+            Log.ReadAgain(_logger, _current.Files.Server.TargetCertificate.NotAfter);
         }
         catch (SettingsException exception)
         {
@@ -114,10 +135,13 @@ internal sealed partial class ServerTls
     private Material Read()
     {
         var files = CertificateFiles.Read(_options);
-        return new Material(files.Server, _options.RequiresClientCertificate ? new ClientCertificates(_options, files, _intermediates) : null);
+        return new Material(files, _options.RequiresClientCertificate ? new ClientCertificates(_options, files, _intermediates) : null);
     }
 
-    private sealed record Material(SslStreamCertificateContext Server, ClientCertificates? Clients);
+    private sealed record Material(CertificateFiles Files, ClientCertificates? Clients)
+    {
+        public ConditionalWeakTable<X509Certificate2Collection, Material> OfStores { get; } = [];
+    }
 
     private static partial class Log
     {

@@ -37,6 +37,7 @@ internal static class SavedSettings
     public static async Task<StoreCreateRequest> Complete(
         StoreCreateRequest request, StoreSettings saved, StoreSession session, CancellationToken cancellationToken)
     {
+        await session.RequireKnown(saved, request.Name, cancellationToken);
         var candidates = (
             from keepsReplicas in (bool[])[true, false]
             from keepsPort in (bool[])[true, false]
@@ -73,9 +74,10 @@ internal static class SavedSettings
             merged.ClearPort();
         }
 
-        // Protobuf's merge would combine the two lists of clients, and the two kinds of retention.
+        // Protobuf's merge would combine two lists, and the two kinds of retention.
         merged.MergeFrom(given);
         merged.Clients = given.Clients ?? saved.Clients;
+        merged.Trust = given.Trust ?? saved.Trust;
         merged.Retention = given.Retention ?? saved.Retention;
         return merged;
     }

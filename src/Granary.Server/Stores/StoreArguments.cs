@@ -1,5 +1,7 @@
 using System.CommandLine;
+using Google.Protobuf;
 using Granary.Protos.Admin;
+using Granary.Security.Tls;
 using Granary.Server.Commands;
 using Granary.Settings;
 
@@ -22,6 +24,17 @@ internal sealed class StoreArguments
     {
         Description = "The common name of a client certificate that may connect, or '*' for all clients. Repeat it for the whole list.",
         HelpName = "NAME",
+    };
+
+    private readonly Option<string> _authorities = new("--trusted-ca-file")
+    {
+        Description = "The CAs of this store's client certificates, in PEM. They replace the server's CAs, and open no other store.",
+        HelpName = "FILE",
+    };
+
+    private readonly Option<bool> _serverAuthorities = new("--use-server-ca")
+    {
+        Description = "Remove the store's own CAs, so that it trusts those of the server.",
     };
 
     private readonly Option<long?> _quota = NumberOptions.Size(
@@ -54,7 +67,8 @@ internal sealed class StoreArguments
 
     public void AddTo(Command command)
     {
-        foreach (var option in (Option[])[_port, _replicas, _clients, _quota, _mode, _retention])
+        Option[] options = [_port, _replicas, _clients, _authorities, _serverAuthorities, _quota, _mode, _retention];
+        foreach (var option in options)
         {
             command.Options.Add(option);
         }
@@ -70,7 +84,7 @@ internal sealed class StoreArguments
             mode = ModeOf(await session.Call(admin => admin.ListAsync(store, includeDeleted: false, cancellationToken)));
         }
 
-        var settings = new StoreSettings { Retention = RetentionOf(mode, amount) };
+        var settings = new StoreSettings { Retention = RetentionOf(mode, amount), Trust = TrustOf(parsed) };
         if (parsed.GetValue(_replicas) is { } replicas)
         {
             settings.Replicas = (int)replicas;
@@ -91,6 +105,7 @@ internal sealed class StoreArguments
             settings.Clients = new StoreClients { CommonNames = { names } };
         }
 
+        await session.RequireKnown(settings, store, cancellationToken);
         return settings;
     }
 
@@ -100,6 +115,22 @@ internal sealed class StoreArguments
         { Milliseconds: > 0 } => "periodic",
         _ => listed.CompactsByRevision ? "revision" : "periodic",
     };
+
+    private StoreTrust? TrustOf(ParseResult parsed)
+    {
+        if (parsed.GetValue(_authorities) is not { } file)
+        {
+            return parsed.GetValue(_serverAuthorities) ? new StoreTrust() : null;
+        }
+
+        if (file.Length == 0 || parsed.GetValue(_serverAuthorities))
+        {
+            throw UsageErrors.Exception($"pass either {_authorities.Name} with a file, or {_serverAuthorities.Name}");
+        }
+
+        var authorities = StoreAuthorities.Read(file, _authorities.Name.TrimStart('-'));
+        return new StoreTrust { Certificates = { authorities.Select(static authority => ByteString.CopyFrom(authority.RawData)) } };
+    }
 
     private StoreRetention? RetentionOf(string? mode, string? amount)
     {

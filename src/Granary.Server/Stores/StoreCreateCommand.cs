@@ -41,7 +41,8 @@ internal static class StoreCreateCommand
             session.ExtendBlockedTimeout(parsed.GetValue(retryFor));
             await Retry(Declare, parsed.GetValue(retryFor), session, cancellationToken);
             var store = await session.StatusAfterChange(request.Name, waits: !parsed.GetValue(noWait), cancellationToken);
-            if (request.RootPassword.Length > 0 || store.Settings.Clients?.CommonNames is [not "*", ..])
+            var hasOwnCas = store.Settings.Trust is { Certificates.Count: > 0 };
+            if (hasOwnCas || request.RootPassword.Length > 0 || store.Settings.Clients?.CommonNames is [not "*", ..])
             {
                 await session.WarnIfOpen(cancellationToken);
             }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Granary.Protos.Admin;
+using Granary.Security.Tls;
 using Granary.Server.Commands;
 
 namespace Granary.Server.Stores;
@@ -42,6 +43,11 @@ internal static class StoreReport
         Field("quota", settings.QuotaBytes < 0 ? "none" : Reports.Size(settings.QuotaBytes));
         Field("history", Describe(settings.Retention));
         Field("clients", string.Join(", ", settings.Clients.CommonNames.Select(Reports.Name).DefaultIfEmpty("*")));
+        foreach (var authority in StoreAuthorities.Load(settings.Trust?.Certificates.Select(static der => der.Memory) ?? []))
+        {
+            Field("CA", $"{Reports.Name(authority.Subject)}, valid until {Time(authority.NotAfter)}");
+        }
+
         foreach (var note in NotesOf(store))
         {
             Field("note", note);

@@ -1,6 +1,3 @@
-using System.Net;
-using System.Net.Sockets;
-using System.Security.Cryptography.X509Certificates;
 using Google.Protobuf;
 using Granary.Protos.Admin;
 using Grpc.Core;
@@ -55,23 +52,16 @@ public sealed class StoreRoutingTests : StoreTest
 
     private static string AuditLogOf(Server member) => Path.Combine(member.Home, "audit.log");
 
-    private static string UrlOf(Server member, string store) => $"https://{store}.{member.MemberName}.test:{new Uri(member.Address).Port}";
+    private static string UrlOf(Server member, string store) => StoreCluster.UrlByName(store, member);
 
-    // Each member's certificate has only its own names.
     private async Task StartWithTls()
     {
         var group = NewGroup("--client-cert-auth", "--bcrypt-cost=4");
         _authority = new Authority(group.Prepare(2)[0].Home, "ca");
         foreach (var member in Members)
         {
-            var (certificate, key) = _authority.Issue(member.MemberName, $"*.{member.MemberName}.test");
-            string[] flags =
-            [
-                $"--listen-client-urls=https://{member.Endpoint}", $"--advertise-client-urls=https://{member.Endpoint}",
-                $"--cert-file={certificate}", $"--key-file={key}", $"--trusted-ca-file={_authority.CertificateFile}",
-                $"--advertise-store-urls={UrlOf(member, "{store}")}", $"--audit-log={AuditLogOf(member)}",
-            ];
-            Array.ForEach(flags, member.Flags.Add);
+            StoreCluster.ServeTls(member, _authority);
+            member.Flags.Add($"--audit-log={AuditLogOf(member)}");
         }
 
         await group.StartAll(Cancellation);
@@ -108,25 +98,6 @@ public sealed class StoreRoutingTests : StoreTest
         }
     }
 
-    private GrpcChannel Connect(Server member, string? store, string commonName)
-    {
-        var (certificate, key) = _authority.Issue(commonName);
-        var handler = new SocketsHttpHandler { UseProxy = false, ConnectCallback = ToLoopback };
-        handler.SslOptions.ClientCertificates = [X509Certificate2.CreateFromPemFile(certificate, key)];
-        handler.SslOptions.CertificateChainPolicy = new X509ChainPolicy
-        {
-            TrustMode = X509ChainTrustMode.CustomRootTrust,
-            CustomTrustStore = { X509CertificateLoader.LoadCertificateFromFile(_authority.CertificateFile) },
-            RevocationMode = X509RevocationMode.NoCheck,
-        };
-        var options = new GrpcChannelOptions { HttpClient = new HttpClient(handler), DisposeHttpClient = true };
-        return GrpcChannel.ForAddress(store is null ? $"https://{member.Endpoint}" : UrlOf(member, store), options);
-    }
-
-    private static async ValueTask<Stream> ToLoopback(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
-    {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        await socket.ConnectAsync(IPAddress.Loopback, context.DnsEndPoint.Port, cancellationToken);
-        return new NetworkStream(socket, ownsSocket: true);
-    }
+    private GrpcChannel Connect(Server member, string? store, string commonName) => Channels.WithCertificate(
+        store is null ? $"https://{member.Endpoint}" : UrlOf(member, store), _authority, _authority.Issue(commonName));
 }

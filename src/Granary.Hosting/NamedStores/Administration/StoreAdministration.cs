@@ -75,6 +75,7 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
             var store = edit.Store(request.Name);
             var oldPort = store.Port;
             StoreRowSettings.Apply(settings, store, environment.Options);
+            edit.RequireSupported(store);
             if (store.Port != oldPort)
             {
                 edit.RequireUnique(store);

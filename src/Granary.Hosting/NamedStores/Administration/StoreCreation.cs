@@ -103,11 +103,11 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
 
     private void RequireProtection(bool hasAuth)
     {
-        if (needsProtection && !hasAuth && _row.AllowedClients.Count == 0)
+        if (needsProtection && !hasAuth && _row.AllowedClients.Count == 0 && _row.TrustedCas.Count == 0)
         {
             throw CatalogErrors.Refused(
                 "this cluster restricts its clients, but the new store would be open to all of them: " +
-                "pass --root-password-file or --allow-client, which may be '*'");
+                "pass --trusted-ca-file, --root-password-file or --allow-client, which may be '*'");
         }
     }
 

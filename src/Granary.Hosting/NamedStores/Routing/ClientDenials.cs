@@ -19,7 +19,7 @@ internal sealed partial class ClientDenials(AuditLog? audit, ILogger logger)
     public string Report(StoreRow store, RelayedClient client)
     {
         var name = client.HasCommonName ? CatalogErrors.Quoted(client.CommonName) : "without a certificate";
-        var reason = $"the store {store.Name} does not allow the client {name}";
+        var reason = $"the store {store.Name} does not {(store.Trusts(client) ? "allow" : "trust the CA of")} the client {name}";
         if (_throttle.TryPass(out var suppressed))
         {
             Log.Denied(logger, client.Address, reason, suppressed);

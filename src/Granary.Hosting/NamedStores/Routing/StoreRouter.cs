@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
+using Google.Protobuf;
 using Granary.Api.Audit;
 using Granary.Hosting.Listening;
 using Granary.Replication.Raft.Cluster;
@@ -28,6 +30,7 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
 
     private readonly ConcurrentDictionary<ConnectionContext, RelayedClient> _routed = new();
     private readonly Dictionary<ulong, int> _counts = [];
+    private readonly StoreAuthorityCache _authorities = new();
     private readonly ClientDenials _denials =
         new(environment.Services.GetService<AuditLog>(), environment.Server.Diagnostics.Loggers.CreateLogger<StoreRouter>());
 
@@ -38,6 +41,19 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
     public ClientRelays Relays { get; } = new(environment);
 
     private StoreCatalog Catalog => environment.Catalog;
+
+    public X509Certificate2Collection? AuthoritiesOf(ConnectionContext connection, string serverName)
+    {
+        if (!environment.HasCatalog)
+        {
+            return null;
+        }
+
+        var store = connection.Features.Get<StorePorts.Port>() is { } port
+            ? Catalog.State.LiveStores().FirstOrDefault(store => store.Port == port.Number)
+            : Catalog.State.FindStore(StoreIn(serverName));
+        return store is null ? null : _authorities.Of(store);
+    }
 
     public Task Serve(ConnectionContext connection, ConnectionDelegate next)
     {
@@ -53,9 +69,10 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
             return Route(connection, next, store => store.Port == port.Number, "on this port");
         }
 
-        if (_names.StoreIn(ServerNameOf(connection.Features)).ToString().ToLowerInvariant() is not { Length: > 0 } name)
+        if (StoreIn(ServerNameOf(connection.Features)) is not { Length: > 0 } name)
         {
-            return next(connection);
+            // The name may have selected a store during the handshake, whose CA must not open the default store.
+            return StoreAuthorityOf(connection) is null ? next(connection) : Task.CompletedTask;
         }
 
         // Also if there is no such store, so that its requests get that error.
@@ -87,9 +104,10 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         _reviewedSequence = state.Sequence;
         _names = new StoreHostNames(environment.Options.Stores.UrlPatterns, state);
         var stores = state.LiveStores().ToDictionary(static store => store.Id);
+        _authorities.KeepOnly(stores.Keys);
         foreach (var (connection, client) in _routed)
         {
-            if (stores.GetValueOrDefault(client.StoreId) is { } store && !Admits(store, client))
+            if (stores.GetValueOrDefault(client.StoreId) is { } store && !store.Admits(client))
             {
                 _denials.Report(store, client);
                 connection.Abort();
@@ -97,9 +115,7 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         }
     }
 
-    private static bool Admits(StoreRow store, RelayedClient client) =>
-        store.AllowedClients.Count == 0 || store.AllowedClients.Contains(StoreRowSettings.AnyClient)
-        || (client.HasCommonName && store.AllowedClients.Contains(client.CommonName));
+    private static byte[]? StoreAuthorityOf(ConnectionContext connection) => connection.Features.Get<HandshakeAttempt>()?.StoreAuthority;
 
     private static async Task Refuse(ConnectionContext connection, ConnectionDelegate next, StoreRoute refusing)
     {
@@ -112,6 +128,8 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
     private static string ServerNameOf(IFeatureCollection connection) => connection.Get<StorePorts.Port>() is null
         ? connection.Get<RelayedClient>()?.ServerName ?? connection.Get<ITlsHandshakeFeature>()?.HostName ?? ""
         : "";
+
+    private string StoreIn(string serverName) => _names.StoreIn(serverName).ToString().ToLowerInvariant();
 
     // A proxy may send no server name, or reuse one store's connection for another.
     private bool IsMisdirected(HttpContext http)
@@ -145,7 +163,8 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
                 return;
             }
 
-            if (!Admits(Catalog.State.FindStore(store.Id) ?? store, client))
+            store = Catalog.State.FindStore(store.Id) ?? store;
+            if (!store.Admits(client))
             {
                 await Refuse(connection, next, _denials.Deny(store, client));
                 return;
@@ -190,9 +209,10 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
             IsSecure = listener.IsSecure,
             ServerName = ServerNameOf(connection.Features),
             NamesUser = connection.Features.Get<CertificateUser>() is not null,
+            StoreCa = ByteString.CopyFrom(StoreAuthorityOf(connection) ?? []),
         };
         var certificate = connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
-        if (environment.Options.Tls.RequiresClientCertificate && certificate is not null)
+        if ((environment.Options.Tls.RequiresClientCertificate || !client.StoreCa.IsEmpty) && certificate is not null)
         {
             client.CommonName = DistinguishedNames.CommonName(certificate) ?? "";
         }

@@ -1,0 +1,36 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography.X509Certificates;
+using Granary.Replication.Raft.Wire;
+using Granary.Security.Tls;
+
+namespace Granary.Hosting.NamedStores.Routing;
+
+/// <summary>The parsed CAs of the stores that have their own, so that a handshake parses none.</summary>
+internal sealed class StoreAuthorityCache
+{
+    private readonly ConcurrentDictionary<ulong, (StoreRow Row, X509Certificate2Collection Parsed)> _byStore = new();
+
+    /// <summary>Returns null if the store has none.</summary>
+    public X509Certificate2Collection? Of(StoreRow store)
+    {
+        if (store.TrustedCas.Count == 0)
+        {
+            return null;
+        }
+
+        if (!_byStore.TryGetValue(store.Id, out var cached) || !cached.Row.TrustedCas.Equals(store.TrustedCas))
+        {
+            cached = _byStore[store.Id] = (store, StoreAuthorities.Load(store.TrustedCas.Select(static der => der.Memory)));
+        }
+
+        return cached.Parsed;
+    }
+
+    public void KeepOnly(ICollection<ulong> stores)
+    {
+        foreach (var gone in _byStore.Keys.Where(store => !stores.Contains(store)))
+        {
+            _byStore.TryRemove(gone, out _);
+        }
+    }
+}

@@ -1,0 +1,218 @@
+using System.Text;
+using Granary.Protos.Admin;
+using Grpc.Core;
+using Grpc.Net.Client;
+using static Granary.TestSupport.Utf8Text;
+
+namespace Granary.Cluster.Tests.Stores;
+
+/// <summary>A store's own CAs replace the server's, for that store only. Each store has one replica, so one member relays.</summary>
+public sealed class StoreTrustTests : StoreTest
+{
+    private const string Default = "";
+
+    private Authority _server = null!;
+
+    private string Home => Members[0].Home;
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task A_CA_opens_only_its_store_by_port_by_name_and_through_a_relay()
+    {
+        await StartWithTls(members: 2);
+        var ofA = NewAuthority("a");
+        var ofB = NewAuthority("b");
+        await Declare("a", "--trusted-ca-file", ofA.CertificateFile, "--allow-client=tenant");
+        await Declare("b", "--trusted-ca-file", ofB.CertificateFile);
+        await Declare("shared", "--allow-client=tenant");
+
+        (string Store, Authority Trusted)[] stores = [("a", ofA), ("b", ofB), ("shared", _server), (Default, _server)];
+        foreach (var (store, trusted) in stores)
+        {
+            foreach (var url in Members.SelectMany(member => UrlsOf(store, member)))
+            {
+                await AwaitAdmission(url, trusted);
+                foreach (var other in ((Authority[])[ofA, ofB, _server]).Except([trusted]))
+                {
+                    Assert.False(await IsAdmitted(url, other), $"{url} admits the CA {other.CertificateFile}");
+                }
+            }
+        }
+
+        Assert.False(await IsAdmitted(UrlsOf("a", Members[0])[0], ofA, "stranger"));
+        await Logs(Members[0], "the store has its own CAs");
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_rotation_disconnects_only_the_clients_of_the_removed_CA_and_survives_a_restart()
+    {
+        await StartWithTls(members: 2);
+        var old = NewAuthority("old");
+        var next = NewAuthority("next");
+        await Declare("a", "--trusted-ca-file", old.CertificateFile);
+        var urls = Members.Select(member => UrlsOf("a", member)[0]).ToList();
+        await Task.WhenAll(urls.Select(url => AwaitAdmission(url, old)));
+        var ofOld = await Task.WhenAll(urls.Select(url => OpenWatch.Start(Connect(url, old), "key")));
+
+        // As Windows saves it, and with a key, which must not leave the machine.
+        var bundle = Path.Combine(Home, "bundle.pem");
+        var key = await File.ReadAllTextAsync(next.Issue("unused").KeyFile, Cancellation);
+        var text = $"{await TextOf(old)}\nthe next CA:\n{await TextOf(next)}\n{key}\n".ReplaceLineEndings("\r\n");
+        await File.WriteAllTextAsync(bundle, text, Encoding.Unicode, Cancellation);
+        Assert.Matches(@"CA: +CN=ca, valid until .*\n +CA: +CN=ca", (await Declare("a", "--trusted-ca-file", bundle)).Output);
+        await Task.WhenAll(urls.Select(url => AwaitAdmission(url, next)));
+        var ofNext = await Task.WhenAll(urls.Select(url => OpenWatch.Start(Connect(url, next), "key")));
+        await Put(Connect(urls[0], next), "key", "both");
+        await Task.WhenAll(ofOld.Concat(ofNext).Select(static watch => watch.Next()));
+
+        await Declare("a", "--trusted-ca-file", next.CertificateFile);
+        foreach (var watch in ofOld)
+        {
+            Assert.NotEqual(StatusCode.DeadlineExceeded, (await Assert.ThrowsAsync<RpcException>(watch.Next)).StatusCode);
+        }
+
+        await Put(Connect(urls[0], next), "key", "next");
+        await Task.WhenAll(ofNext.Select(static watch => watch.Next()));
+        Array.ForEach([.. ofOld, .. ofNext], static watch => watch.Dispose());
+
+        await Members[1].Stop(Cancellation);
+        await Members[1].StartAgain(Cancellation);
+        await AwaitAdmission(urls[1], next);
+        Assert.False(await IsAdmitted(urls[1], old));
+        await Declare("a", "--use-server-ca");
+        await AwaitAdmission(urls[1], _server);
+        Assert.False(await IsAdmitted(urls[1], next));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.OpenSsl)]
+    public async Task A_resumed_session_carries_no_trust_to_another_store()
+    {
+        await StartWithTls(members: 1);
+        var ofA = NewAuthority("a");
+        await Declare("a", "--trusted-ca-file", ofA.CertificateFile);
+        await Declare("shared", "--allow-client=*");
+        var session = Path.Combine(Home, "session.pem");
+        foreach (var version in (string[])["-tls1_2", "-tls1_3"])
+        {
+            Assert.Contains("200 OK", await Request("shared", version, ["-sess_out", session, .. Presenting(_server)]));
+            Assert.Matches("(?s)Reused.*200 OK", await Request("shared", version, ["-sess_in", session]));
+            Assert.DoesNotContain("200 OK", await Request("a", version, ["-sess_in", session]));
+
+            // If the store issues no session, the next requests only lack a certificate.
+            File.Delete(session);
+            Assert.Contains("200 OK", await Request("a", version, ["-sess_out", session, .. Presenting(ofA)]));
+            string[] resuming = File.Exists(session) ? ["-sess_in", session] : [];
+            Assert.DoesNotContain("200 OK", await Request("shared", version, resuming));
+            Assert.DoesNotContain("200 OK", await Request(Default, version, resuming));
+        }
+
+        static string[] Presenting(Authority authority)
+        {
+            var (certificate, key) = authority.Issue("tenant");
+            return ["-cert", certificate, "-key", key];
+        }
+
+        async Task<string> Request(string store, string version, string[] more)
+        {
+            var endpoint = store == Default ? Members[0].Endpoint : Stores.EndpointOf(store, Members[0]);
+            var client = Tool.Start(Needs.Use(Need.OpenSsl), ["s_client", "-connect", endpoint, "-ign_eof", version, .. more]);
+            return (await Tool.End(client, Cancellation, "GET /version HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")).Output;
+        }
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_bad_file_is_named_and_changes_nothing()
+    {
+        await StartWithTls(members: 1);
+        var ofA = NewAuthority("a");
+        var before = (await Declare("a", "--trusted-ca-file", ofA.CertificateFile, "--json")).Output;
+        var (leaf, key) = ofA.Issue("leaf");
+        var pem = await TextOf(_server);
+        (string File, string Reason)[] bad =
+        [
+            (Path.Combine(Home, "missing.pem"), "cannot be used"),
+            (Saved("empty.pem", ""), "no certificate"),
+            (key, "PRIVATE KEY, not a certificate"),
+            (leaf, "CN=leaf is not a CA"),
+            (Saved("truncated.pem", $"{pem}\n{pem[..200]}"), "truncated or damaged"),
+            (Saved("large.pem", string.Join('\n', Enumerable.Repeat(pem, 40))), "exceed 8 KiB"),
+        ];
+        foreach (var (file, reason) in bad)
+        {
+            var run = await Run("set", "a", "--quota-backend-bytes=1GiB", "--trusted-ca-file", file);
+            Assert.True(run.ExitCode != 0 && run.Error.Contains($"--trusted-ca-file: {file} ") && run.Error.Contains(reason), run.All);
+        }
+
+        var admin = new StoreAdmin.StoreAdminClient(Connect(UrlsOf(Default, Members[0])[0], _server));
+        var garbage = new StoreSettings { Trust = new() { Certificates = { Bytes("text") } } };
+        await AssertFails(admin.StoreSetAsync(new() { Name = "a", Settings = garbage }, Call), StatusCode.InvalidArgument, "in DER");
+        Assert.Equal(StoreStatus.Parser.ParseJson(before).Settings, (await admin.StoreListAsync(new(), Call)).Stores.Single().Settings);
+
+        string Saved(string name, string text)
+        {
+            File.WriteAllText(Path.Combine(Home, name), text);
+            return Path.Combine(Home, name);
+        }
+    }
+
+    private static Task<string> TextOf(Authority authority) => File.ReadAllTextAsync(authority.CertificateFile, Cancellation);
+
+    // All have the same name, so that a client offers its certificate to every store.
+    private Authority NewAuthority(string folder) => new(Directory.CreateDirectory(Path.Combine(Home, folder)).FullName, "ca");
+
+    private async Task StartWithTls(int members)
+    {
+        var group = NewGroup("--client-cert-auth");
+        group.Prepare(members);
+        _server = NewAuthority("server");
+        foreach (var member in Members)
+        {
+            StoreCluster.ServeTls(Stores.Prepare(member), _server);
+        }
+
+        await group.StartAll(Cancellation);
+    }
+
+    private Task<Tool> Run(params string[] arguments) =>
+        Tool.Granary(Cancellation, ["store", .. arguments, .. StoreCluster.TlsArguments(Members[0], _server)]);
+
+    private async Task<Tool> Declare(string store, params string[] settings)
+    {
+        var run = await Run(["create", store, "--or-set", "--replicas=1", $"--port={Stores.PortOf(store)}", .. settings]);
+        Assert.True(run.ExitCode == 0, run.All);
+        return run;
+    }
+
+    private string[] UrlsOf(string store, Server member) => store == Default
+        ? [$"https://{member.Endpoint}"]
+        : [$"https://{Stores.EndpointOf(store, member)}", StoreCluster.UrlByName(store, member)];
+
+    private GrpcChannel Connect(string url, Authority issuer, string name = "tenant")
+    {
+        lock (_server)
+        {
+            return Stores.Own(Channels.WithCertificate(url, _server, issuer.Issue(name)));
+        }
+    }
+
+    private Task AwaitAdmission(string url, Authority issuer) =>
+        Eventually.Holds($"{url} admits {issuer.CertificateFile}", () => IsAdmitted(url, issuer), Generous, Cancellation);
+
+    private async Task<bool> IsAdmitted(string url, Authority issuer, string name = "tenant")
+    {
+        try
+        {
+            using var channel = Connect(url, issuer, name);
+            await new Maintenance.MaintenanceClient(channel).StatusAsync(new(), Call);
+            return true;
+        }
+        catch (RpcException exception) when (exception.StatusCode != StatusCode.DeadlineExceeded)
+        {
+            return false;
+        }
+    }
+}
