@@ -53,6 +53,11 @@ public interface IKeyspaceGrain : IGrainWithStringKey
     [Alias("ChangeLimit")]
     ValueTask<long> ChangeLimit(Limit limit, [Immutable] Caller caller, CancellationToken cancellationToken);
 
+    /// <summary>Raises the revision and compacts all history, unless it is that high already. It requires cluster version 5.</summary>
+    /// <returns>As <see cref="SetAlarm"/>.</returns>
+    [Alias("BumpRevision")]
+    ValueTask<long> BumpRevision(long revision, [Immutable] Caller caller, CancellationToken cancellationToken);
+
     /// <summary>Changes users, roles or whether authentication is enabled.</summary>
     /// <param name="request">The requested change.</param>
     /// <param name="hash">The hash of the request's password, if it has one.</param>

@@ -96,6 +96,19 @@ internal sealed class KeyspaceGrain(
         return replica.State.AppliedIndex;
     }
 
+    public async ValueTask<long> BumpRevision(long revision, Caller caller, CancellationToken cancellationToken)
+    {
+        forwarded.RejectDuplicate();
+        await log.ConfirmLeadership(cancellationToken);
+        if (replica.State.Revision < revision)
+        {
+            await log.Administer(new RevisionBumpRecord(revision), caller);
+            compaction.Wake();
+        }
+
+        return replica.State.AppliedIndex;
+    }
+
     public async ValueTask<long> ChangeRanges(ByteString key, bool isSplit, bool isAutomatic, Caller caller, CancellationToken cancellationToken)
     {
         forwarded.RejectDuplicate();

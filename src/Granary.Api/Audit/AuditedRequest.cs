@@ -32,6 +32,7 @@ internal static class AuditedRequest
         AuthUserAddRequest or AuthUserDeleteRequest or AuthUserChangePasswordRequest or AuthUserGrantRoleRequest or AuthUserRevokeRoleRequest => true,
         AuthRoleAddRequest or AuthRoleDeleteRequest or AuthRoleGrantPermissionRequest or AuthRoleRevokePermissionRequest => true,
         RangeSplitRequest or RangeMergeRequest or LimitSetRequest or LimitRemoveRequest or SubscriptionSkipRequest => true,
+        RevisionBumpRequest => true,
         _ => AuditedStoreRequest.MayWrite(request),
     };
 
@@ -145,6 +146,9 @@ internal static class AuditedRequest
                 json.WriteString("subscriber", Text(skip.Subscriber));
                 json.WriteString("subscription", Short(skip.Id));
                 WriteNumber(json, "revision", skip.Revision);
+                break;
+            case RevisionBumpRequest bump:
+                WriteNumber(json, "revision", bump.Revision);
                 break;
             case LimitRemoveRequest remove:
                 WriteLimit(json, LimitRules.SubjectOf(remove));

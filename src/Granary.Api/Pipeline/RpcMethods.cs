@@ -103,6 +103,7 @@ internal sealed class RpcMethods
             Unary<LimitSetRequest, LimitSetResponse>(KeyspaceAdmin.Descriptor, "LimitSet", admin.LimitSet, MethodRules.NotRateLimited),
             Unary<LimitListRequest, LimitListResponse>(KeyspaceAdmin.Descriptor, "LimitList", admin.LimitList),
             Unary<LimitRemoveRequest, LimitRemoveResponse>(KeyspaceAdmin.Descriptor, "LimitRemove", admin.LimitRemove, MethodRules.NotRateLimited),
+            Unary<RevisionBumpRequest, RevisionBumpResponse>(KeyspaceAdmin.Descriptor, "RevisionBump", admin.RevisionBump),
 
             Unary<BackupStatusRequest, BackupStatusResponse>(BackupAdmin.Descriptor, "BackupStatus", backup.BackupStatus, MethodRules.OnLearner),
 

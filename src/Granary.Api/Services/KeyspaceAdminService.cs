@@ -14,12 +14,13 @@ using Granary.Mvcc.Limits;
 using Granary.Protos.Admin;
 using Granary.Replication.Engines;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Scans;
 using Grpc.Core;
 
 namespace Granary.Api.Services;
 
-/// <summary>Granary's own service: key ranges, usage and limits.</summary>
+/// <summary>Granary's own service: key ranges, usage, limits and the revision.</summary>
 internal sealed class KeyspaceAdminService(
     Replica replica, Callers callers, ReadBarrier barrier, LeaderWrites writes, GrainRouter router, ClusterLoads loads, IMembers members,
     LocalMember member) : IDisposable
@@ -95,6 +96,22 @@ internal sealed class KeyspaceAdminService(
         return new LimitRemoveResponse { Header = member.NewHeader() };
     }
 
+    public async Task<RevisionBumpResponse> RevisionBump(RevisionBumpRequest request, CallContext call)
+    {
+        var caller = callers.Admin(call);
+        if (request.Revision is < 1 or > RevisionBumpRecord.MaxRevision)
+        {
+            throw CallErrors.Of(StatusCode.InvalidArgument, $"granary: the revision must be from 1 to {RevisionBumpRecord.MaxRevision}");
+        }
+
+        RequireClusterVersion(ClusterVersion.Tenants, "a bump of the revision needs");
+        await writes.WriteRecord(
+            caller,
+            (leader, caller) => router.Keyspace(leader).BumpRevision(request.Revision, caller, call.Deadline.Token),
+            call.Deadline);
+        return new RevisionBumpResponse { Header = member.NewHeader() };
+    }
+
     public void Dispose() => _reports.Dispose();
 
     private LimitStatus StatusOf(Limit limit)
@@ -131,14 +148,14 @@ internal sealed class KeyspaceAdminService(
     }
 
     // A leader of an earlier release does not have the grain methods.
-    private void RequireClusterVersion()
+    private void RequireClusterVersion(int needed = ClusterVersion.RangesAndLimits, string subject = "changes of ranges and limits need")
     {
         var version = members.HeldVersion ?? members.Version;
-        if (version < ClusterVersion.RangesAndLimits)
+        if (version < needed)
         {
             throw CallErrors.Of(
                 StatusCode.FailedPrecondition,
-                $"granary: changes of ranges and limits need cluster version {ClusterVersion.RangesAndLimits}, but it is {version}; " +
+                $"granary: {subject} cluster version {needed}, but it is {version}; " +
                 "upgrade and start every member, without --hold-upgrade");
         }
     }

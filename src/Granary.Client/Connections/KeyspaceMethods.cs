@@ -27,4 +27,7 @@ internal static class KeyspaceMethods
 
     public static readonly UnaryMethod<LimitRemoveRequest, LimitRemoveResponse> LimitRemove =
         new("KeyspaceAdmin/LimitRemove", CallKind.Write, LimitRemoveResponse.Parser, Package);
+
+    public static readonly UnaryMethod<RevisionBumpRequest, RevisionBumpResponse> RevisionBump =
+        new("KeyspaceAdmin/RevisionBump", CallKind.RepeatableWrite, RevisionBumpResponse.Parser, Package);
 }
