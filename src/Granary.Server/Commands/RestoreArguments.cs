@@ -35,8 +35,10 @@ internal sealed class RestoreArguments
         AddBumpTo(command);
     }
 
-    public void AddBumpTo(Command command)
+    /// <summary>Adds the two options of a bump. A description replaces that of a restore.</summary>
+    public void AddBumpTo(Command command, string? description = null)
     {
+        _bump.Description = description ?? _bump.Description;
         command.Options.Add(_bump);
         command.Options.Add(_mark);
     }

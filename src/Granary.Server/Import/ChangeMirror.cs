@@ -1,16 +1,14 @@
-using Google.Protobuf;
 using Granary.Client;
 using Granary.Protos;
 using Granary.Server.Commands;
 using Grpc.Core;
+using KeyRange = Granary.Mvcc.Keys.KeyRange;
 
 namespace Granary.Server.Import;
 
 /// <summary>Watches the source and applies its changes to the target, with one txn for one or more revisions.</summary>
-internal sealed class ChangeMirror(RemoteServer source, TargetWriter writer)
+internal sealed class ChangeMirror(RemoteServer source, KeyRange keys, TargetWriter writer)
 {
-    private static readonly ByteString All = ByteString.CopyFrom(0);
-
     /// <summary>The revision of the source up to which the target has every change.</summary>
     public long Revision { get; set; }
 
@@ -19,7 +17,8 @@ internal sealed class ChangeMirror(RemoteServer source, TargetWriter writer)
     /// <exception cref="LeaseExpiredException">A lease has expired in the target.</exception>
     public async Task Run(CancellationToken cancellationToken)
     {
-        await foreach (var response in source.Calls.Watch(new WatchCreateRequest { Key = All, RangeEnd = All, StartRevision = Revision + 1 }, cancellationToken))
+        var watch = new WatchCreateRequest { Key = keys.Start, RangeEnd = keys.End, StartRevision = Revision + 1 };
+        await foreach (var response in source.Calls.Watch(watch, cancellationToken))
         {
             if (response.Refusal is { } reason)
             {

@@ -9,15 +9,24 @@ namespace Granary.Server.Import;
 /// <param name="target">The server that is written.</param>
 /// <param name="writer">Writes to the target.</param>
 /// <param name="leases">The target's leases.</param>
-/// <param name="delete">Whether to delete the keys that only the target has.</param>
-internal sealed class DifferenceCopy(RemoteServer source, RemoteServer target, TargetWriter writer, TargetLeases leases, bool delete)
+/// <param name="options">The keys, and whether to delete some.</param>
+internal sealed class DifferenceCopy(
+    RemoteServer source, RemoteServer target, TargetWriter writer, TargetLeases leases, LiveImportOptions options)
 {
+    /// <summary>A key that the target has with a revision up to this one is written again, even if it is equal.</summary>
+    public long RewritesThrough { get; set; }
+
     /// <summary>Returns the revision of the source that was copied.</summary>
     /// <exception cref="Client.CompactedException">The source has compacted that revision during the copy.</exception>
     /// <exception cref="LeaseExpiredException">A lease has expired in the target during the copy.</exception>
     public async Task<long> Run(CancellationToken cancellationToken)
     {
-        var (revision, count) = await KeyPages.Count(source, cancellationToken);
+        var (revision, count) = await KeyPages.Count(source, options.Keys, cancellationToken);
+        if (count == 0 && options.Keys != KeyRange.All)
+        {
+            Reports.Warn([$"the source has no key that starts with {KeyText.Quoted(options.Keys.Start)}: check --prefix"]);
+        }
+
         var (written, extra) = await ConsoleProgress.Run(progress => Write(
             Differences(revision, progress.Begin($"copying {source.Address} to {target.Address}", count), cancellationToken),
             cancellationToken));
@@ -38,7 +47,7 @@ internal sealed class DifferenceCopy(RemoteServer source, RemoteServer target, T
                 await writer.Put(keyValue, cancellationToken);
                 written++;
             }
-            else if (delete)
+            else if (options.Deletes)
             {
                 await writer.Delete(difference.Key, cancellationToken);
                 written++;
@@ -56,10 +65,12 @@ internal sealed class DifferenceCopy(RemoteServer source, RemoteServer target, T
     private async IAsyncEnumerable<KeyValueDifference> Differences(
         long sourceRevision, Action<long> compared, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await using var inSource = new KeyPages(source).Read(sourceRevision, cancellationToken).GetAsyncEnumerator(cancellationToken);
+        await using var inSource = new KeyPages(source, options.Keys).Read(sourceRevision, cancellationToken)
+            .GetAsyncEnumerator(cancellationToken);
 
         // Read the target's latest revision: no other client writes these keys, and a fixed revision could be compacted meanwhile.
-        await using var inTarget = new KeyPages(target).Read(revision: 0, cancellationToken).GetAsyncEnumerator(cancellationToken);
+        await using var inTarget = new KeyPages(target, options.Keys).Read(revision: 0, cancellationToken)
+            .GetAsyncEnumerator(cancellationToken);
         var sourceHasMore = await inSource.MoveNextAsync();
         var targetHasMore = await inTarget.MoveNextAsync();
         while (sourceHasMore || targetHasMore)
@@ -79,6 +90,7 @@ internal sealed class DifferenceCopy(RemoteServer source, RemoteServer target, T
                 order < 0
                 || !inSource.Current.Value.Equals(inTarget.Current.Value)
                 || inSource.Current.Lease != inTarget.Current.Lease
+                || inTarget.Current.ModRevision <= RewritesThrough
                 || leases.HasGranted(inSource.Current.Lease))
             {
                 yield return new KeyValueDifference(inSource.Current.Key, inSource.Current);

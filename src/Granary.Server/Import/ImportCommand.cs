@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Granary.Mvcc.Keys;
 using Granary.Server.Commands;
 
 namespace Granary.Server.Import;
@@ -21,6 +22,13 @@ internal static class ImportCommand
         };
         var once = new Option<bool>("--once") { Description = "With --to: exit after the initial copy." };
         var delete = new Option<bool>("--delete") { Description = "With --to: also delete keys that exist only in the target." };
+        var prefix = new Option<string>("--prefix")
+        {
+            Description = "With --to: copy only the keys that start with this, such as one tenant's /team-a/, and their leases. "
+                + "--delete then also applies only to those.",
+            HelpName = "PREFIX",
+        };
+        var restore = new RestoreArguments();
         var credentials = new CredentialArguments("the source");
         var targetCredentials = new CredentialArguments("the target", "to-");
         var asSnapshot = new Option<bool>("--as-snapshot")
@@ -35,8 +43,12 @@ internal static class ImportCommand
         var command = new Command(
             "import", "Copy a running etcd into a new data directory or a running server. After an interruption, run it again to resume.")
         {
-            from, directory, to, once, delete, asSnapshot, authDisabled,
+            from, directory, to, prefix, once, delete, asSnapshot, authDisabled,
         };
+        restore.AddBumpTo(
+            command,
+            "With --to: first raise the target's revision to the source's plus this amount, so that clients such as Kubernetes "
+                + "never see a revision twice. Choose more than the source's writes until they move. Requires --mark-compacted.");
         credentials.AddTo(command);
         targetCredentials.AddTo(command);
         command.Validators.Add(result =>
@@ -48,6 +60,12 @@ internal static class ImportCommand
         });
         command.SetAction((parsed, cancellationToken) => CommandErrors.Run(async () =>
         {
+            var live = new LiveImportOptions(KeysOf(parsed.GetValue(prefix)), parsed.GetValue(delete), restore.ReadBump(parsed));
+            if (parsed.GetValue(directory) is not null && (parsed.GetValue(prefix) is not null || live.BumpRevision > 0))
+            {
+                throw UsageErrors.Exception("--prefix and --bump-revision need --to, because --data-dir makes an exact copy");
+            }
+
             using var etcd = RemoteServer.Open(credentials.Read(parsed, parsed.GetValue(from)!));
             if (parsed.GetValue(directory) is { } target)
             {
@@ -55,10 +73,31 @@ internal static class ImportCommand
             }
 
             using var running = RemoteServer.Open(targetCredentials.Read(parsed, parsed.GetValue(to)!));
-            var import = new LiveImport(etcd, running, parsed.GetValue(delete), TimeProvider.System);
+            var import = new LiveImport(etcd, running, live, TimeProvider.System);
             return await import.Run(follow: !parsed.GetValue(once), cancellationToken);
         }, cancellationToken));
         return command;
+    }
+
+    private static KeyRange KeysOf(string? prefix)
+    {
+        if (prefix is null)
+        {
+            return KeyRange.All;
+        }
+
+        // An unset shell variable must not copy, or delete, the keys of all tenants.
+        if (prefix.Length == 0)
+        {
+            throw UsageErrors.Exception("--prefix is empty: leave it out to copy all keys");
+        }
+
+        if (prefix.StartsWith('/') && !prefix.EndsWith('/'))
+        {
+            Reports.Warn([$"the prefix {prefix} also matches keys such as {prefix}-2/key: pass {prefix}/ to leave those out"]);
+        }
+
+        return KeyRange.OfPrefix(KeyText.Unescape(prefix));
     }
 
     private static async Task<int> IntoDirectory(

@@ -33,10 +33,14 @@ internal sealed class KeyPages(RemoteServer server, KeyRange? keys = null)
     public bool IsAtEnd { get; private set; }
 
     /// <summary>Returns the server's current revision and its number of keys.</summary>
-    public static async Task<(long Revision, long Count)> Count(RemoteServer server, CancellationToken cancellationToken)
+    public static Task<(long Revision, long Count)> Count(RemoteServer server, CancellationToken cancellationToken) =>
+        Count(server, KeyRange.All, cancellationToken);
+
+    /// <summary>The same for some of its keys, which needs no permission for the others.</summary>
+    public static async Task<(long Revision, long Count)> Count(RemoteServer server, KeyRange keys, CancellationToken cancellationToken)
     {
         var response = await server.Calls.Invoke(
-            UnaryMethods.Range, new RangeRequest { Key = All, RangeEnd = All, CountOnly = true }, cancellationToken);
+            UnaryMethods.Range, new RangeRequest { Key = keys.Start, RangeEnd = keys.End, CountOnly = true }, cancellationToken);
         return (response.Header.Revision, response.Count);
     }
 

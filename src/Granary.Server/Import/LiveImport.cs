@@ -14,33 +14,42 @@ internal sealed class LiveImport
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly string _source;
+    private readonly RemoteServer _source;
+    private readonly RemoteServer _target;
+    private readonly LiveImportOptions _options;
     private readonly TargetLeases _leases;
     private readonly TargetWriter _writer;
     private readonly DifferenceCopy _copy;
     private readonly ChangeMirror _mirror;
     private readonly TimeProvider _time;
 
-    public LiveImport(RemoteServer source, RemoteServer target, bool delete, TimeProvider time)
+    public LiveImport(RemoteServer source, RemoteServer target, LiveImportOptions options, TimeProvider time)
     {
-        _source = source.Address;
+        _source = source;
+        _target = target;
+        _options = options;
         _leases = new TargetLeases(source, target, time);
         _writer = new TargetWriter(target, _leases);
-        _copy = new DifferenceCopy(source, target, _writer, _leases, delete);
-        _mirror = new ChangeMirror(source, _writer);
+        _copy = new DifferenceCopy(source, target, _writer, _leases, options);
+        _mirror = new ChangeMirror(source, options.Keys, _writer);
         _time = time;
     }
 
     /// <summary>Returns after the copy or, when following, when interrupted. The target then has everything up to the reported revision.</summary>
     public async Task<int> Run(bool follow, CancellationToken cancellationToken)
     {
+        if (_options.BumpRevision > 0)
+        {
+            _copy.RewritesThrough = await TargetRevision.Raise(_source, _target, _options, cancellationToken);
+        }
+
         _mirror.Revision = await Copy(cancellationToken);
         if (!follow)
         {
             return 0;
         }
 
-        await Console.Error.WriteLineAsync($"granary: following {_source}; press Ctrl+C to stop");
+        await Console.Error.WriteLineAsync($"granary: following {_source.Address}; press Ctrl+C to stop");
         try
         {
             while (true)
@@ -59,7 +68,7 @@ internal sealed class LiveImport
         }
         catch (Exception exception) when (cancellationToken.IsCancellationRequested && exception is OperationCanceledException or GranaryException)
         {
-            await Console.Error.WriteLineAsync($"granary: the target has all of {_source} up to revision {_mirror.Revision}");
+            await Console.Error.WriteLineAsync($"granary: the target has all of {_source.Address} up to revision {_mirror.Revision}");
             return 0;
         }
     }

@@ -90,11 +90,16 @@ internal sealed class ControlPlane : IAsyncDisposable
         await StartApi(cancellationToken);
     }
 
+    public Task StopApi(CancellationToken cancellationToken) => _api!.Kill(cancellationToken);
+
     /// <summary>Restarts the API server with a further flag, which overrides an earlier one.</summary>
     public async Task RestartApi(string flag, CancellationToken cancellationToken)
     {
-        await _api!.Kill(cancellationToken);
-        _store = [.. _store, flag];
+        await StopApi(cancellationToken);
+
+        // A repeated --etcd-servers would add to the list.
+        var name = flag[..(flag.IndexOf('=', StringComparison.Ordinal) + 1)];
+        _store = [.. _store.Where(earlier => !earlier.StartsWith(name, StringComparison.Ordinal)), flag];
         await StartApi(cancellationToken);
     }
 
