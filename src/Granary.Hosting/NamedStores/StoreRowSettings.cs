@@ -19,6 +19,9 @@ internal static partial class StoreRowSettings
     // X.509 allows 64 characters, and some issuers exceed that.
     private const int MaxClientLength = 128;
 
+    private const int MaxUrls = 8;
+    private const int MaxUrlLength = 280;
+
     private static readonly TimeSpan MaxRetention = TimeSpan.FromDays(3650);
 
     public static StoreSettings Of(StoreRow row) => new()
@@ -29,6 +32,7 @@ internal static partial class StoreRowSettings
         Retention = new StoreRetention { Milliseconds = row.RetentionMilliseconds, Revisions = row.RetentionRevisions },
         Clients = new StoreClients { CommonNames = { row.AllowedClients } },
         Trust = new StoreTrust { Certificates = { row.TrustedCas } },
+        Advertise = new StoreAdvertisement { ClientUrls = { row.AdvertisedUrls } },
     };
 
     /// <summary>Returns a new row with a member's defaults.</summary>
@@ -88,6 +92,14 @@ internal static partial class StoreRowSettings
             row.AllowedClients.Add(names.Distinct());
         }
 
+        if (settings.Advertise is { ClientUrls: var urls })
+        {
+            Require(urls.Count <= MaxUrls, $"a store advertises at most {MaxUrls} URLs");
+            var valid = urls.Select(ParseUrl).Distinct().ToList();
+            row.AdvertisedUrls.Clear();
+            row.AdvertisedUrls.Add(valid);
+        }
+
         if (settings.Trust is { } trust)
         {
             CheckTrust(trust, member);
@@ -101,6 +113,17 @@ internal static partial class StoreRowSettings
                 member.Tls.RequiresClientCertificate || row.TrustedCas.Count > 0 || row.AllowedClients.All(static one => one == AnyClient),
                 "no client could connect, because this member verifies no client certificates: give it or the store a --trusted-ca-file");
         }
+    }
+
+    // etcd's Go client dials the host and port as they are written, and has no default port.
+    private static string ParseUrl(string text)
+    {
+        var trimmed = text.Trim().TrimEnd('/');
+        var isValid = trimmed.Length <= MaxUrlLength && Uri.TryCreate(trimmed, UriKind.Absolute, out var url)
+            && url is { Scheme: "http" or "https", PathAndQuery: "/", UserInfo: "", Fragment: "" }
+            && trimmed.EndsWith($":{url.Port}", StringComparison.Ordinal);
+        Require(isValid, $"{CatalogErrors.Quoted(text)} is not a client URL: write it as in https://team-a.example:2379, with the port");
+        return trimmed.ToLowerInvariant();
     }
 
     private static void CheckTrust(StoreTrust trust, ServerOptions member)

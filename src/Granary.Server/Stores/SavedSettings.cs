@@ -74,6 +74,9 @@ internal static class SavedSettings
             merged.ClearPort();
         }
 
+        // The new store may be a copy, which must not send its clients to the original store.
+        merged.Advertise = null;
+
         // Protobuf's merge would combine two lists, and the two kinds of retention.
         merged.MergeFrom(given);
         merged.Clients = given.Clients ?? saved.Clients;

@@ -37,6 +37,12 @@ internal sealed class StoreArguments
         Description = "Remove the store's own CAs, so that it trusts those of the server.",
     };
 
+    private readonly Option<string> _urls = new("--advertise-client-urls")
+    {
+        Description = "Comma-separated URLs for the store's member list, such as a load balancer's; \"\" for those of the members.",
+        HelpName = "URLS",
+    };
+
     private readonly Option<long?> _quota = NumberOptions.Size(
         "--quota-backend-bytes",
         "Size of the data and its history at which the NOSPACE alarm is raised; negative for no quota, 0 for the server's.",
@@ -67,7 +73,7 @@ internal sealed class StoreArguments
 
     public void AddTo(Command command)
     {
-        Option[] options = [_port, _replicas, _clients, _authorities, _serverAuthorities, _quota, _mode, _retention];
+        Option[] options = [_port, _urls, _replicas, _clients, _authorities, _serverAuthorities, _quota, _mode, _retention];
         foreach (var option in options)
         {
             command.Options.Add(option);
@@ -103,6 +109,12 @@ internal sealed class StoreArguments
         if (parsed.GetValue(_clients) is { Length: > 0 } names)
         {
             settings.Clients = new StoreClients { CommonNames = { names } };
+        }
+
+        if (parsed.GetValue(_urls) is { } urls)
+        {
+            const StringSplitOptions Lenient = StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries;
+            settings.Advertise = new StoreAdvertisement { ClientUrls = { urls.Split(',', Lenient) } };
         }
 
         await session.RequireKnown(settings, store, cancellationToken);

@@ -55,7 +55,8 @@ internal static class StoreCreateCommand
 
             StoreReport.PrintDetails(store);
             var login = request.RootPassword.Length > 0 ? " --user root" : "";
-            Console.WriteLine($"To use it: etcdctl --endpoints {string.Join(',', store.Endpoints)}{login} endpoint status");
+            var endpoints = store.Settings.Advertise is { ClientUrls: { Count: > 0 } advertised } ? advertised : store.Endpoints;
+            Console.WriteLine($"To use it: etcdctl --endpoints {string.Join(',', endpoints)}{login} endpoint status");
 
             async Task Declare()
             {

@@ -79,7 +79,7 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
 
         var newest = store.Replicas.Select(observed.ReportOf).MaxBy(static report => (report?.IsLeader, report?.Revision));
         var hosts = Hosts.OrderBy(host => store.PlannedOn(host.Id) is null);
-        status.Endpoints.Add(hosts.SelectMany(host => StoreUrls.At(host, store)).Distinct());
+        status.Endpoints.Add(store.AdvertisedUrls.Union(hosts.SelectMany(host => StoreUrls.At(host, store))));
         status.Leader = state.NameOf(observed.LeaderOf(store)?.Host ?? 0);
         status.PreferredLeader = state.NameOf(store.LeaderHost);
         status.Revision = newest?.Revision ?? 0;

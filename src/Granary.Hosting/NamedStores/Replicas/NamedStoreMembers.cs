@@ -31,7 +31,7 @@ internal sealed class NamedStoreMembers(ClusterMembers members, StoreCatalog cat
             member.ClientURLs.Clear();
             if (store?.Find(member.ID) is { } replica && state.Find(replica.Host) is { } host)
             {
-                member.ClientURLs.Add(StoreUrls.At(host, store));
+                member.ClientURLs.Add(store.AdvertisedUrls.Count > 0 ? store.AdvertisedUrls : StoreUrls.At(host, store));
             }
         }
 
