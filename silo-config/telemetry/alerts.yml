@@ -201,7 +201,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The store {{ $labels.store }} is using {{ $value | humanizePercentage }} of its quota."
-          description: "Compact it, or raise the quota with `granary store set {{ $labels.store }} --quota-backend-bytes`."
+          description: "Run `granary store set {{ $labels.store }}` with --auto-compaction-retention, or with a higher --quota-backend-bytes."
 
       - alert: GranaryNamedStoreAlarm
         expr: max by (job, store) (granary_named_store_alarms) > 0

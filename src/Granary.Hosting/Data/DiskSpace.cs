@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Granary.Log.Segments;
+using Granary.Platform;
 using Granary.Replication.Commits;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;
@@ -29,6 +30,8 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
     /// <summary>Measures the disk.</summary>
     public Func<string, long> FreeBytes { get; init; } = DiskLogFiles.FreeBytes;
+
+    public long TotalBytes => SystemFiles.Space(directory).TotalBytes;
 
     /// <summary>Reserves space for a store, until it is removed.</summary>
     /// <param name="borrowedBytes">Returns the space that its garbage collection is using.</param>

@@ -82,6 +82,8 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
         Replicas = { _runners.Values.Select(static runner => runner.Report()) },
         PortErrors = { _ports.Errors(request.Port) },
         Shortage = Environment.Shortage() ?? "",
+        DiskBytes = Environment.Server.Disk.TotalBytes,
+        DefaultQuotaBytes = Environment.Options.QuotaBackendBytes,
     };
 
     public RelayStatus Probe(ulong relay, RelayProbe probe)

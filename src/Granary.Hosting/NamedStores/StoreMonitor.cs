@@ -20,6 +20,7 @@ internal sealed partial class StoreMonitor(StoreEnvironment environment, ILogger
     private readonly MessageThrottle _failures = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private volatile StoreHealth[] _stores = [];
     private Dictionary<ulong, string?> _logged = [];
+    private HashSet<string> _warnings = [];
     private long _assessedSequence;
 
     /// <summary>The live stores at the last survey.</summary>
@@ -54,6 +55,7 @@ internal sealed partial class StoreMonitor(StoreEnvironment environment, ILogger
         {
             var observed = await Catalog.Survey(port: 0, stopping);
             _stores = [.. StoreHealth.Assess(Catalog.State, observed).Values];
+            LogQuotaWarnings(observed);
             if (Catalog.IsLeader)
             {
                 await Repair(observed, stopping);
@@ -81,6 +83,32 @@ internal sealed partial class StoreMonitor(StoreEnvironment environment, ILogger
         }
     }
 
+    // Each member warns of its own disk and replicas, once for as long as a warning holds.
+    private void LogQuotaWarnings(MemberObservations observed)
+    {
+        var state = Catalog.State;
+        HashSet<string> warnings = [];
+        if (QuotaWarnings.OfMember(state, Catalog.Host, observed.ReportOf(Catalog.Host)) is { } ofMember)
+        {
+            warnings.Add($"this member: {ofMember}");
+        }
+
+        foreach (var store in state.LiveStores())
+        {
+            if (store.ReplicaOn(Catalog.Host) is { } replica && QuotaWarnings.OfStore(store, observed.ReportOf(replica)) is { } ofStore)
+            {
+                warnings.Add($"store {store.Name}: {ofStore}");
+            }
+        }
+
+        foreach (var warning in warnings.Except(_warnings))
+        {
+            Log.AtRisk(logger, warning);
+        }
+
+        _warnings = warnings;
+    }
+
     private void LogDecisions(ICollection<StoreHealth> stores)
     {
         var decisions = new Dictionary<ulong, string?>();
@@ -104,5 +132,8 @@ internal sealed partial class StoreMonitor(StoreEnvironment environment, ILogger
 
         [LoggerMessage(2, LogLevel.Warning, "Cannot check or repair the named stores; retrying: {Reason}")]
         public static partial void Failed(ILogger logger, Exception? exception, string reason);
+
+        [LoggerMessage(3, LogLevel.Warning, "{Warning}")]
+        public static partial void AtRisk(ILogger logger, string warning);
     }
 }

@@ -7,6 +7,8 @@ internal static class StoreRows
 {
     public static bool IsDeleted(this StoreRow store) => store.PurgeAt != 0;
 
+    public static bool HasRetention(this StoreRow store) => store.RetentionMilliseconds > 0 || store.RetentionRevisions > 0;
+
     public static IEnumerable<StoreRow> LiveStores(this ClusterState state) => state.Stores.Where(static store => !store.IsDeleted());
 
     /// <summary>Returns a store unless it is deleted.</summary>

@@ -162,6 +162,11 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
             condition.Warnings.Add($"the loss of zone {string.Join(" or ", condition.CriticalZones)} would stop it{remedy}");
         }
 
+        if (_leader is not null && QuotaWarnings.OfStore(store, observed.ReportOf(_leader)) is { } nearQuota)
+        {
+            condition.Warnings.Add(nearQuota);
+        }
+
         if (state.Version < ClusterVersion.StoreRepair && state.Members.Any(static member => member.Hosting is { Zone.Length: > 0 }))
         {
             condition.Warnings.Add($"--zone has no effect until the cluster has version {ClusterVersion.StoreRepair}");

@@ -59,7 +59,12 @@ internal static class StoreCommand
                 throw UsageErrors.Exception("pass at least one setting, such as --quota-backend-bytes 4GiB");
             }
 
-            StoreReport.PrintDetails(await session.Call(admin => admin.SetAsync(parsed.GetValue(name)!, settings, cancellationToken)));
+            var store = await session.Call(admin => admin.SetAsync(parsed.GetValue(name)!, settings, cancellationToken));
+            StoreReport.PrintDetails(store);
+            if (settings.HasQuotaBytes || settings.HasReplicas)
+            {
+                await session.WarnOfHosts(store, cancellationToken);
+            }
         });
     }
 

@@ -47,6 +47,7 @@ internal static class StoreCreateCommand
                 await session.WarnIfOpen(cancellationToken);
             }
 
+            await session.WarnOfHosts(store, cancellationToken);
             if (parsed.GetValue(json))
             {
                 Reports.PrintJson(store);

@@ -26,6 +26,10 @@ internal static class StoreReport
         }
 
         Reports.Print(Reports.Table(2, ["member", "state", "replicas", "max replicas", "leaders"], listed.Members.Select(RowOf)));
+        foreach (var member in listed.Members)
+        {
+            member.Warnings.ToList().ForEach(warning => Console.WriteLine($"{Reports.Name(member.Name)}: warning: {warning}"));
+        }
     }
 
     public static void PrintDetails(StoreStatus store)

@@ -99,6 +99,21 @@ internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints, Tim
         }
     }
 
+    /// <summary>Prints the warnings of the members that have a store's replicas.</summary>
+    public async Task WarnOfHosts(StoreStatus store, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var listed = await Call(admin => admin.ListAsync(store.Name, includeDeleted: false, cancellationToken));
+            var hosts = listed.Members.Where(member => store.Replicas.Any(replica => replica.Member == member.Name));
+            Reports.Warn(hosts.SelectMany(static host => host.Warnings.Select(text => $"member {Reports.Name(host.Name)}: {text}")));
+        }
+        catch (GranaryException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // The change itself has succeeded.
+        }
+    }
+
     public async Task WarnIfOpen(CancellationToken cancellationToken)
     {
         try

@@ -52,7 +52,10 @@ export function StoresView() {
               <th scope="row">
                 <bdi>{member.name}</bdi>
               </th>
-              <td>{`${member.responds ? 'up' : 'down'}${member.drained ? ', drained' : ''}${member.zone ? `, zone ${member.zone}` : ''}`}</td>
+              <td>
+                {`${member.responds ? 'up' : 'down'}${member.drained ? ', drained' : ''}${member.zone ? `, zone ${member.zone}` : ''}`}
+                <Lines lines={member.warnings ?? []} />
+              </td>
               <Figure text={`${member.replicas ?? 0} of ${member.max_replicas ?? 0}`} />
               <Figure text={number(member.leaders ?? 0)} />
             </tr>

@@ -28,7 +28,19 @@ export interface StoreStatus {
 
 export interface StoreList {
   stores?: StoreStatus[];
-  members?: { id: string; name: string; responds?: boolean; drained?: boolean; zone?: string; replicas?: number; leaders?: number; max_replicas?: number }[];
+  members?: StoreMember[];
+}
+
+interface StoreMember {
+  id: string;
+  name: string;
+  responds?: boolean;
+  drained?: boolean;
+  zone?: string;
+  replicas?: number;
+  leaders?: number;
+  max_replicas?: number;
+  warnings?: string[];
 }
 
 export const route = (method: string): string => `/v3/granary/store/${method}`;

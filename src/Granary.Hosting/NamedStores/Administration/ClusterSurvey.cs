@@ -64,6 +64,7 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
         Leaders = observed.ReportOf(host.Id)?.Replicas.Count(static replica => replica.IsLeader) ?? 0,
         MaxReplicas = host.Hosting?.MaxStores ?? 0,
         Zone = host.Hosting?.Zone ?? "",
+        Warnings = { WarningsOf(host) },
     });
 
     public StoreStatus StatusOf(StoreRow store)
@@ -92,6 +93,9 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
     }
 
     public static long UnixSeconds(long ticks) => new DateTimeOffset(ticks, TimeSpan.Zero).ToUnixTimeSeconds();
+
+    private string[] WarningsOf(MemberRow host) =>
+        QuotaWarnings.OfMember(state, host.Id, observed.ReportOf(host.Id)) is { } warning ? [warning] : [];
 
     private StoreReplica StatusOf(ReplicaRow replica)
     {

@@ -149,6 +149,8 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             ReceivedBytes = _open?.ReceivedBytes ?? 0,
             HasRecentLeader = raft is { HasRecentLeader: true },
             IsLagging = raft is { IsLagging: true },
+            IsNeverCompacted = state is { CompactedRevision: <= 0 },
+            IsMostlyHistory = storage?.Replica.Sizes is { } sizes && sizes.RetainedBytes > 4 * sizes.LiveBytes,
             IsCutOff = raft is { IsCutOff: true },
             LacksDiskSpace = _environment.Server.Disk.Capacity() != DiskCapacity.Writes || storage?.Log.NoSpaceReason is not null,
             Alarms = { state?.Alarms.Select(static alarm => alarm.Alarm.ToString().ToUpperInvariant()).Distinct() ?? [] },
