@@ -33,13 +33,24 @@ readReplicas:
   # Before fewer of them host stores, run `granary store drain` for the others, and set this to the number that remains.
   confirmStoreHosts: -1
 
+# Serve each named store as STORE.DOMAIN on the client port, so that `granary store create` needs no new port and no upgrade of the release.
+# The certificate in tls.client.existingSecret must be valid for *.DOMAIN, and a DNS wildcard must lead to the Service.
+storeRouting:
+  domain: ""
+  # The port that clients dial, if a load balancer in front of the Service has another one.
+  port: 2379
+
 # Named stores, by name. After each install and upgrade, a Job creates each one or applies its settings. Removing an entry deletes no data.
 stores: {}
 #  team-a:
-#    port: 12379                    # required; all other values are optional
+#    port: 12379                    # required without storeRouting.domain; all other values are optional
 #    replicas: 3
 #    quotaBackendBytes: 2Gi
 #    autoCompactionRetention: 1h
+#    maxRate: 500                   # requests per second at each replica; 0 for no limit
+#    maxByteRate: 5M                # bytes per second, likewise
+#    advertiseClientUrls: ["https://team-a.example:2379"]   # for the store's member list
+#    trustedCa: { existingSecret: team-a-ca, secretKey: ca.crt }   # replaces the release's CA for this store's clients
 #    allowClients: [team-a]         # common names of client certificates, or "*" for all clients
 #    rootPassword: { existingSecret: team-a-root, secretKey: password }   # only used to create the store
 #    clientsFrom: []                # replaces networkPolicy.clientsFrom for this port

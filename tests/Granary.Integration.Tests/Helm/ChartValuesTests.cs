@@ -5,6 +5,7 @@ namespace Granary.Integration.Tests.Helm;
 public sealed class ChartValuesTests : IntegrationTest
 {
     private const string Image = "image: {repository: granary}\n";
+    private const string ByName = "storeRouting: {domain: stores.test, port: 443}\ntls: {client: {existingSecret: tls}}\n";
 
     [Theory]
     [InlineData("")]
@@ -16,6 +17,8 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("backup: {url: 's3://bucket/prefix', s3: {region: eu-west-1, existingSecret: s3}}\nserviceMonitor: {enabled: true}")]
     [InlineData("oidc: null")]
     [InlineData("stores: null")]
+    [InlineData("storeRouting: null")]
+    [InlineData(ByName + "stores: {a: {maxRate: 0, maxByteRate: 0, advertiseClientUrls: []}, b: {}}")]
     [InlineData("zoneFrom: null")]
     [InlineData("stores: {a: {port: 12379, replicas: 5}, '1': {port: 12380}}\nreadReplicas: {count: 2, hostStores: true}")]
     [InlineData("tls: {client: {existingSecret: a}}\nauth: {enabled: true, existingSecret: b}\n"
@@ -30,13 +33,32 @@ public sealed class ChartValuesTests : IntegrationTest
         }
     }
 
+    [Fact]
+    public async Task Stores_that_are_routed_by_name_need_no_port_and_their_Jobs_get_their_settings()
+    {
+        const string Values = """
+            stores:
+              a: { maxRate: 2000000, maxByteRate: 5M, advertiseClientUrls: ["https://a.test:443"], trustedCa: { existingSecret: a-ca } }
+              b: {}
+            """;
+        var run = await Chart.Run(["template", "store"], Image + ByName + Values, Cancellation);
+        string[] expected =
+        [
+            "--advertise-store-urls=https://{store}.stores.test:443", "--port=0", "--max-rate=2000000", "--max-byte-rate=5M",
+            "- \"https://a.test:443\"", "--trusted-ca-file=/etc/granary/store-ca/ca.crt", "\"secretName\":\"a-ca\"",
+            "name: store-granary-sca978112", "name: store-granary-s3e23e816",
+        ];
+        Assert.All(expected, text => Assert.Contains(text, run.All, StringComparison.Ordinal));
+        Assert.DoesNotContain("port: 0", run.Output, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("replica: 5", "replica")]
     [InlineData("tls: {client: {existingSecrets: a}}", "existingSecrets")]
     [InlineData("replicas: 0", "replicas")]
     [InlineData("readReplicas: {count: 17}", "count")]
     [InlineData("stores: {Team_A: {port: 12379}}", "Team_A")]
-    [InlineData("stores: {a: {replicas: 3}}", "port")]
+    [InlineData("storeRouting: {domain: '*.example'}", "domain")]
     [InlineData("engine: embedded", "engine")]
     [InlineData("backup: {url: 's3://key:secret@bucket'}", "url")]
     [InlineData("backup: {interval: 10}", "interval")]
@@ -58,6 +80,10 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("engine: postgres\npostgres: {existingSecret: db}\nstores: {a: {port: 12379}}", "stores needs engine=raft")]
     [InlineData("stores: {a: {port: 12379, clientsFrom: [{podSelector: {}}]}}\nextraArgs: ['--advertise-store-urls=https://{store}.test']",
         "clientsFrom covers only its port")]
+    [InlineData("stores: {a: {replicas: 3}}", "needs a port, or storeRouting.domain")]
+    [InlineData("storeRouting: {domain: stores.test}", "valid for *.stores.test")]
+    [InlineData("stores: {a: {port: 12379, trustedCa: {existingSecret: a}}}", "trustedCa needs tls.client.existingSecret")]
+    [InlineData(ByName + "stores: {a: {clientsFrom: [{podSelector: {}}]}}", "clientsFrom needs a port")]
     [InlineData("stores: {a: {port: 12379}, b: {port: 12379}}", "12379 is the port of a")]
     [InlineData("stores: {a: {port: 12379, replicas: 5}}\nreadReplicas: {count: 2}", "exceeds the number of members")]
     [InlineData("stores: {a: {port: 12379}}\nauth: {enabled: true, existingSecret: root}", "would be open to all clients")]

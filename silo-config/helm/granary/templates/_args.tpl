@@ -13,6 +13,9 @@
 - --data-dir=/data/member
 - --listen-client-urls={{ $scheme }}://{{ $address }}:2379
 - --advertise-client-urls={{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
+{{- with include "granary.storeUrl" . }}
+- --advertise-store-urls={{ . }}
+{{- end }}
 - --listen-peer-urls=https://{{ $address }}:2380
 # Probes and Prometheus have no client certificate, so they get a port without TLS.
 - --listen-metrics-urls=http://{{ $address }}:2381

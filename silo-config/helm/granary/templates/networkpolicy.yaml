@@ -23,10 +23,12 @@ spec:
         {{- end }}
       {{- end }}
     {{- range .Values.stores }}
+    {{- if .port }}
     - ports: [{ port: {{ int .port }}, protocol: TCP }]
       {{- with .clientsFrom | default $.Values.networkPolicy.clientsFrom }}
       from: {{ toJson . }}
       {{- end }}
+    {{- end }}
     {{- end }}
     - ports: [{ port: 2381, protocol: TCP }]
       {{- with .Values.networkPolicy.metricsFrom }}

@@ -15,12 +15,16 @@
     {{- $_ := set $secrets $volume (dict "secretName" .existingSecret "items" (list $item)) }}
   {{- end }}
 {{- end }}
+{{- with .trustedCa }}
+  {{- $item := dict "key" (.secretKey | default "ca.crt") "path" "ca.crt" }}
+  {{- $_ := set $secrets "store-ca" (dict "secretName" .existingSecret "items" (list $item)) }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  # The port identifies the store, whose name may be too long.
-  name: {{ include "granary.name" $ }}-port{{ int .port }}
+  # The port or a hash identifies the store, whose name may be too long.
+  name: {{ include "granary.name" $ }}-{{ if .port }}port{{ int .port }}{{ else }}s{{ sha256sum $name | trunc 8 }}{{ end }}
   namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "granary.labels" $ | nindent 4 }}
   annotations:
@@ -59,6 +63,19 @@ spec:
             {{- end }}
             - --quota-backend-bytes={{ .quotaBackendBytes | default $.Values.quotaBackendBytes }}
             - --auto-compaction-retention={{ .autoCompactionRetention | default $.Values.autoCompactionRetention }}
+            {{- if hasKey . "maxRate" }}
+            - --max-rate={{ int .maxRate }}
+            {{- end }}
+            {{- if hasKey . "maxByteRate" }}
+            - --max-byte-rate={{ .maxByteRate }}
+            {{- end }}
+            {{- if hasKey . "advertiseClientUrls" }}
+            - --advertise-client-urls
+            - {{ join "," .advertiseClientUrls | quote }}
+            {{- end }}
+            {{- if .trustedCa }}
+            - --trusted-ca-file=/etc/granary/store-ca/ca.crt
+            {{- end }}
             {{- range .allowClients }}
             - {{ include "granary.literal" (print "--allow-client=" .) }}
             {{- end }}
