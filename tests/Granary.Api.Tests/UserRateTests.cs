@@ -1,4 +1,4 @@
-using Granary.Api.Pipeline;
+using Granary.Api.Traffic;
 using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Api.Tests;
@@ -6,7 +6,7 @@ namespace Granary.Api.Tests;
 public sealed class UserRateTests
 {
     private readonly FakeTimeProvider _time = new();
-    private readonly UserRates.Bucket _bucket = new();
+    private readonly TokenBucket _bucket = new();
 
     [Fact]
     public void A_bucket_refills_by_the_servers_clock_up_to_one_second_of_requests()

@@ -32,9 +32,15 @@ public sealed class StoresTests(Browser browser) : ConsoleTest(browser)
         await Button(list, "Configure team-a").ClickAsync();
         await Assertions.Expect(Dialog(page).GetByLabel("History")).ToHaveValueAsync("90m");
         await Dialog(page).GetByLabel("Quota").FillAsync("50MB");
+        await Dialog(page).GetByLabel("Requests per second").FillAsync("500");
+        await Dialog(page).GetByLabel("Bytes per second").FillAsync("5MB");
+        await Dialog(page).GetByLabel("Advertised URLs").FillAsync(cluster.AddressOf("team-a", group.Servers[0]));
         await Button(Dialog(page), "Save").ClickAsync();
         var store = await cluster.Await("team-a", static status => status.Settings.QuotaBytes == 50_000_000, Cancellation);
         Assert.Equal(90 * 60_000, store.Settings.Retention.Milliseconds);
+        Assert.Equal((500, 5_000_000), (store.Settings.MaxRequestsPerSecond, store.Settings.MaxBytesPerSecond));
+        Assert.Single(store.Settings.Advertise.ClientUrls);
+        await Assertions.Expect(list).ToContainTextAsync("Requests/s");
 
         await Button(list, "Delete team-a").ClickAsync();
         await Dialog(page).GetByLabel("to confirm").FillAsync("team-b");

@@ -41,6 +41,9 @@ internal abstract class CallContext(string method)
     /// <summary>Whether the caller's deadline has passed. It distinguishes the causes of a cancellation.</summary>
     public abstract bool IsPastDeadline { get; }
 
+    /// <summary>The time until the caller's deadline; null if it has none, or the adapter does not know it.</summary>
+    public virtual TimeSpan? TimeLeft => null;
+
     /// <summary>Whether the transport has already told the caller that the deadline was exceeded, whatever the service returns.</summary>
     public virtual bool HasTimedOut => false;
 

@@ -36,6 +36,9 @@ internal sealed class RequestDeadline : IDisposable
     /// <summary>Whether the timeout, and not the caller, has canceled the token.</summary>
     public bool HasExpired => Token.IsCancellationRequested && !CallerToken.IsCancellationRequested;
 
+    /// <summary>The time until the timeout, while the clock runs.</summary>
+    public TimeSpan Left => _left - _time.GetElapsedTime(_startedAt);
+
     /// <summary>Set when a write is sent. An expiry then leaves its outcome unknown.</summary>
     public bool HasSentWrite { get; set; }
 

@@ -15,7 +15,7 @@ internal enum MethodRules
     /// <summary>Errors keep only their message. In etcd, the lock and election services are clients of the others and lose the status code.</summary>
     HidesStatusCode = 4,
 
-    /// <summary>The user's request rate does not apply: to keep-alives, so that leases survive, and to the methods that lift a limit.</summary>
+    /// <summary>No rate applies: to keep-alives, so that leases survive, and to the methods that lift a limit.</summary>
     NotRateLimited = 8,
 
     /// <summary>The stream has no end of its own, so it must not outlast an identity provider's token.</summary>

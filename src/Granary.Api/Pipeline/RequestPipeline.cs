@@ -4,6 +4,7 @@ using Granary.Api.Audit;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Metrics;
+using Granary.Api.Traffic;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -15,7 +16,8 @@ namespace Granary.Api.Pipeline;
 
 /// <summary>
 /// The chain that every call passes on its way to a service, whichever adapter received it: metrics, tracing, sampling, audit, the learner check, the leader
-/// check, the user's rate, the quota and error mapping. A rule that applies to all calls belongs in <see cref="Run"/> and nowhere else.
+/// check, the user's and the store's rates, the quota and error mapping.
+/// A rule that applies to all calls belongs in <see cref="Run"/> and nowhere else.
 /// </summary>
 /// <remarks>
 /// No method throws. An adapter only encodes the response or the failure for its transport. A call gets its response when its
@@ -33,8 +35,12 @@ internal sealed class RequestPipeline(
     UserRates rates,
     Quota quota,
     Callers callers,
-    CallErrors errors)
+    CallErrors errors,
+    StoreTraffic? traffic = null)
 {
+    // A call that is admitted at its deadline would time out, and a write would then have an unknown outcome.
+    private const double MaxShareOfDelay = 0.8;
+
     public ValueTask<CallResult<IMessage>> Unary(RpcMethod method, IMessage request, CallContext call) =>
         Start(call, request, method.Rules, method.Unary!);
 
@@ -43,8 +49,13 @@ internal sealed class RequestPipeline(
         Stream(method, request, responses, call, observed => method.ServerStream!(request, observed, call));
 
     /// <returns>The failure, or null.</returns>
-    public Task<EtcdException?> Duplex(RpcMethod method, IRequestStream<IMessage> requests, IResponseStream<IMessage> responses, CallContext call) =>
-        Stream(method, request: null, responses, call, observed => method.Duplex!(metrics.Find(method.Path)!.Metered(requests), observed, call));
+    public Task<EtcdException?> Duplex(
+        RpcMethod method, IRequestStream<IMessage> requests, IResponseStream<IMessage> responses, CallContext call)
+    {
+        var paced = traffic?.Paced(requests, isExempt: method.Rules.HasFlag(MethodRules.NotRateLimited)) ?? requests;
+        var metered = metrics.Find(method.Path)!.Metered(paced);
+        return Stream(method, request: null, responses, call, observed => method.Duplex!(metered, observed, call));
+    }
 
     /// <summary>Runs a call that is not a method of the API, such as a request of the console. It is not counted as an RPC.</summary>
     /// <param name="call">The call.</param>
@@ -60,6 +71,12 @@ internal sealed class RequestPipeline(
 
     private static bool IsForLearner(MethodRules rules, IMessage? request) =>
         rules.HasFlag(MethodRules.OnLearner) || (rules.HasFlag(MethodRules.SerializableOnLearner) && request is RangeRequest { Serializable: true });
+
+    private static TimeSpan MaxDelayOf(CallContext call)
+    {
+        var left = call.Deadline.Left;
+        return MaxShareOfDelay * (call.TimeLeft < left ? call.TimeLeft.Value : left);
+    }
 
     private ValueTask<CallResult<T>> Start<T>(
         CallContext call, IMessage? request, MethodRules rules, Func<IMessage, CallContext, ValueTask<T>> serve) =>
@@ -94,6 +111,11 @@ internal sealed class RequestPipeline(
             responses = new TokenBoundResponses(responses, token);
         }
 
+        if (traffic is not null && !method.Rules.HasFlag(MethodRules.NotRateLimited))
+        {
+            responses = traffic.Paced(responses);
+        }
+
         var audited = audit.Begin(call, request);
         var metered = metrics.Find(method.Path)!.Metered(responses);
         var result = await Run(call, request, method.Rules | MethodRules.Unlimited, audited, async (_, _) =>
@@ -113,6 +135,7 @@ internal sealed class RequestPipeline(
         var counters = metrics.CountStart(call.Method, call.ClientVersion);
         var span = counters is null ? null : spans.Start(call, request);
         sampling.Count(call, request, start);
+        traffic?.CountRequest();
         T? response = default;
         EtcdException? failure = null;
         if (leadership.IsLearner && !options.IsReadReplica && !IsForLearner(rules, request))
@@ -136,6 +159,10 @@ internal sealed class RequestPipeline(
         {
             try
             {
+                using var turn = traffic?.Throttle is { } throttle && !rules.HasFlag(MethodRules.NotRateLimited)
+                    ? await throttle.Admit(counters is { IsStream: true } ? null : request, MaxDelayOf(call), deadline.Token)
+                    : default;
+
                 // A caller that the service will reject must not raise the alarm.
                 if (!quota.TryAdmit(Quota.CostOf(request)) && callers.IsUser(call))
                 {
@@ -151,6 +178,15 @@ internal sealed class RequestPipeline(
                 {
                     var serving = serve(request!, call);
                     response = serving.IsCompleted ? await serving : await serving.AsTask().WaitAsync(deadline.Token);
+                }
+
+                if (traffic is not null)
+                {
+                    turn.Charge(response as IMessage);
+                    if (Quota.CostOf(request) > 0)
+                    {
+                        traffic.CountWritten(request!.CalculateSize());
+                    }
                 }
             }
             catch (Exception exception)

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
+using Granary.Api.Traffic;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Limits;
 using Granary.Storage.Replicas;
@@ -15,7 +16,7 @@ internal sealed class UserRates(Replica replica, Callers callers, TimeProvider t
     // A client that retries immediately would otherwise use as much CPU as one without a limit.
     private static readonly TimeSpan RejectionDelay = TimeSpan.FromMilliseconds(100);
 
-    private readonly ConcurrentDictionary<string, Bucket> _buckets = new();
+    private readonly ConcurrentDictionary<string, TokenBucket> _buckets = new();
     private LimitSet _limits = LimitSet.Empty;
     private int _delayed;
 
@@ -33,7 +34,7 @@ internal sealed class UserRates(Replica replica, Callers callers, TimeProvider t
         }
 
         return limits.Rates.IsEmpty || callers.NameOf(call) is not { } user || !limits.Rates.TryGetValue(user, out var limit)
-            || _buckets.GetOrAdd(user, static _ => new Bucket()).TryTake(limit.MaxRequestsPerSecond, time);
+            || _buckets.GetOrAdd(user, static _ => new TokenBucket()).TryTake(limit.MaxRequestsPerSecond, time);
     }
 
     /// <summary>Returns the error for a call that was not admitted, after a delay.</summary>
@@ -46,30 +47,5 @@ internal sealed class UserRates(Replica replica, Callers callers, TimeProvider t
 
         Interlocked.Decrement(ref _delayed);
         return new EtcdException(EtcdError.TooManyRequests);
-    }
-
-    // Not TokenBucketRateLimiter: it takes no TimeProvider, and its rate is a fixed int, so every change of a limit would refill it.
-    internal sealed class Bucket
-    {
-        private readonly Lock _gate = new();
-        private double _tokens = double.MaxValue;
-        private long _filledAt;
-
-        public bool TryTake(long perSecond, TimeProvider time)
-        {
-            lock (_gate)
-            {
-                var now = time.GetTimestamp();
-                _tokens = Math.Min(perSecond, _tokens + (time.GetElapsedTime(_filledAt, now).TotalSeconds * perSecond));
-                _filledAt = now;
-                if (_tokens < 1)
-                {
-                    return false;
-                }
-
-                _tokens--;
-                return true;
-            }
-        }
     }
 }

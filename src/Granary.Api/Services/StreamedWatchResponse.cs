@@ -9,6 +9,8 @@ namespace Granary.Api.Services;
 /// <remarks>It passes through the pipeline as a message, but only the transport of an <see cref="IPacedCall"/> can encode it.</remarks>
 internal sealed class StreamedWatchResponse(WatchResponse head, DeferredResponse deferred, CancellationToken cancellationToken) : IMessage
 {
+    private int? _size;
+
     /// <summary>The fields before the events, which are the last field.</summary>
     public WatchResponse Head => head;
 
@@ -19,10 +21,15 @@ internal sealed class StreamedWatchResponse(WatchResponse head, DeferredResponse
 
     public MessageDescriptor Descriptor => WatchResponse.Descriptor;
 
-    /// <summary>Reads all events, and returns the size of the protobuf encoding.</summary>
+    /// <summary>Returns the size of the protobuf encoding. The first call reads all events.</summary>
     /// <exception cref="WatchResponseTooLargeException">No client could decode it.</exception>
     public async Task<int> Measure()
     {
+        if (_size is { } known)
+        {
+            return known;
+        }
+
         long bytes = head.CalculateSize();
         await foreach (var change in Events)
         {
@@ -30,7 +37,8 @@ internal sealed class StreamedWatchResponse(WatchResponse head, DeferredResponse
             WatchResponseTooLargeException.ThrowIfAbove(bytes, limit: int.MaxValue, change);
         }
 
-        return (int)bytes;
+        _size = (int)bytes;
+        return _size.Value;
     }
 
     int IMessage.CalculateSize() => throw NotInMemory();

@@ -16,6 +16,8 @@ internal sealed class GrpcCall(string method, HttpContext http, DateTime deadlin
 
     public override bool IsPastDeadline => deadline <= DateTime.UtcNow;
 
+    public override TimeSpan? TimeLeft => deadline == DateTime.MaxValue ? null : deadline - DateTime.UtcNow;
+
     public override bool HasTimedOut => cancellationToken.IsCancellationRequested && IsPastDeadline;
 
     public override string? CertificateUser => Http.Features.Get<CertificateUser>()?.Name;

@@ -45,17 +45,27 @@ internal static class NamedStoreMetrics
         Gauge("quota_bytes", "The store's quota; negative for none.", static runner => runner.Row.QuotaBytes);
         Gauge("backup_lag_seconds", "Age of the oldest change that the store's backup cannot restore yet.",
             static runner => (long?)runner.BackupLag?.TotalSeconds);
+        Counter("requests", "Calls, and messages that clients have sent on streams.", static traffic => traffic.Calls.Requests);
+        Counter("written_bytes", "Size of the successful requests that store data.", static traffic => traffic.Calls.WrittenBytes);
+        Counter("sent_bytes", "Bytes sent to clients.", static traffic => traffic.SentBytes);
+        Counter("delayed", "Calls and messages that the store's rates have delayed.", static traffic => traffic.Calls.Delayed);
+        Counter("rejected", "Calls that the store's rates have rejected.", static traffic => traffic.Calls.Rejected);
         meter.CreateObservableGauge(
             "granary.connections.relayed", () => router.Relays.Count, description: "Client connections relayed to another member.");
 
-        void Gauge(string name, string description, Func<ReplicaRunner, long?> read) => meter.CreateObservableGauge(
-            SeriesLimits.NamedStorePrefix + name,
-            () =>
-                from runner in runners()
-                let value = read(runner)
-                where value is not null
-                select Of(runner.Row, value.Value),
+        void Gauge(string name, string description, Func<ReplicaRunner, long?> read) =>
+            meter.CreateObservableGauge(SeriesLimits.NamedStorePrefix + name, () => Measure(read), description: description);
+
+        void Counter(string name, string description, Func<ReplicaTraffic, long> read) => meter.CreateObservableCounter(
+            $"{SeriesLimits.NamedStorePrefix}{name}_total",
+            () => Measure(runner => runner.Traffic is { } traffic ? read(traffic) : null),
             description: description);
+
+        IEnumerable<Measurement<long>> Measure(Func<ReplicaRunner, long?> read) =>
+            from runner in runners()
+            let value = read(runner)
+            where value is not null
+            select Of(runner.Row, value.Value);
     }
 
     private static Measurement<long> Of(StoreRow store, long value) => new(value, new KeyValuePair<string, object?>("store", store.Name));

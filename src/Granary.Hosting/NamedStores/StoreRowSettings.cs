@@ -19,6 +19,9 @@ internal static partial class StoreRowSettings
     // X.509 allows 64 characters, and some issuers exceed that.
     private const int MaxClientLength = 128;
 
+    // A lower rate is most likely a number without its unit.
+    private const int MinBytesPerSecond = 10_000;
+
     private const int MaxUrls = 8;
     private const int MaxUrlLength = 280;
 
@@ -33,6 +36,8 @@ internal static partial class StoreRowSettings
         Clients = new StoreClients { CommonNames = { row.AllowedClients } },
         Trust = new StoreTrust { Certificates = { row.TrustedCas } },
         Advertise = new StoreAdvertisement { ClientUrls = { row.AdvertisedUrls } },
+        MaxRequestsPerSecond = row.MaxRequestsPerSecond,
+        MaxBytesPerSecond = row.MaxBytesPerSecond,
     };
 
     /// <summary>Returns a new row with a member's defaults.</summary>
@@ -73,6 +78,13 @@ internal static partial class StoreRowSettings
         {
             row.QuotaBytes = settings.QuotaBytes == 0 ? member.QuotaBackendBytes : Math.Max(-1, settings.QuotaBytes);
         }
+
+        Require(settings.MaxRequestsPerSecond >= 0, "the request rate cannot be negative: 0 is no limit");
+        Require(
+            settings.MaxBytesPerSecond is 0 or >= MinBytesPerSecond,
+            $"a byte rate of {settings.MaxBytesPerSecond} would stop the store: pass at least 10kB, such as 5MB, or 0 for no limit");
+        row.MaxRequestsPerSecond = settings.HasMaxRequestsPerSecond ? settings.MaxRequestsPerSecond : row.MaxRequestsPerSecond;
+        row.MaxBytesPerSecond = settings.HasMaxBytesPerSecond ? settings.MaxBytesPerSecond : row.MaxBytesPerSecond;
 
         if (settings.Retention is { } retention)
         {

@@ -109,7 +109,7 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
     /// <summary>Refuses the settings that a member of an earlier release would ignore.</summary>
     public void RequireSupported(StoreRow store)
     {
-        if (store.TrustedCas.Count > 0 || store.AdvertisedUrls.Count > 0)
+        if (store.TrustedCas.Count > 0 || store.AdvertisedUrls.Count > 0 || store.MaxRequestsPerSecond > 0 || store.MaxBytesPerSecond > 0)
         {
             RequireVersion(ClusterVersion.Tenants, "a store's own CAs, rates and URLs need");
         }

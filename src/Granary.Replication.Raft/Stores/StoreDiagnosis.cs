@@ -167,6 +167,13 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
             condition.Warnings.Add(nearQuota);
         }
 
+        var loads = store.Replicas.Select(replica => observed.ReportOf(replica)?.Load).OfType<ReplicaLoad>().ToList();
+        if (loads.Exists(static load => load.Delayed > 0 || load.Rejected > 0))
+        {
+            var effect = loads.Exists(static load => load.Rejected > 0) ? "delayed and rejected" : "delayed";
+            condition.Warnings.Add($"its calls are {effect}, because they exceed its --max-rate or --max-byte-rate");
+        }
+
         if (state.Version < ClusterVersion.StoreRepair && state.Members.Any(static member => member.Hosting is { Zone.Length: > 0 }))
         {
             condition.Warnings.Add($"--zone has no effect until the cluster has version {ClusterVersion.StoreRepair}");

@@ -48,6 +48,12 @@ internal sealed class StoreArguments
         "Size of the data and its history at which the NOSPACE alarm is raised; negative for no quota, 0 for the server's.",
         minimum: long.MinValue);
 
+    private readonly Option<long?> _rate = NumberOptions.Count(
+        "--max-rate", "The requests per second that each replica serves; 0 for no limit. Further ones are delayed.", maximum: int.MaxValue);
+
+    private readonly Option<long?> _byteRate = NumberOptions.Size(
+        "--max-byte-rate", "The bytes per second of requests and responses at each replica, such as 5MB; 0 for no limit.", minimum: 0);
+
     private readonly Option<string> _mode = new("--auto-compaction-mode")
     {
         Description = "Whether a retention without a unit is hours or revisions. The default is the store's mode, or else the server's.",
@@ -73,7 +79,8 @@ internal sealed class StoreArguments
 
     public void AddTo(Command command)
     {
-        Option[] options = [_port, _urls, _replicas, _clients, _authorities, _serverAuthorities, _quota, _mode, _retention];
+        Option[] options =
+            [_port, _urls, _replicas, _clients, _authorities, _serverAuthorities, _quota, _rate, _byteRate, _mode, _retention];
         foreach (var option in options)
         {
             command.Options.Add(option);
@@ -104,6 +111,16 @@ internal sealed class StoreArguments
         if (parsed.GetValue(_quota) is { } quota)
         {
             settings.QuotaBytes = quota;
+        }
+
+        if (parsed.GetValue(_rate) is { } rate)
+        {
+            settings.MaxRequestsPerSecond = rate;
+        }
+
+        if (parsed.GetValue(_byteRate) is { } byteRate)
+        {
+            settings.MaxBytesPerSecond = byteRate;
         }
 
         if (parsed.GetValue(_clients) is { Length: > 0 } names)

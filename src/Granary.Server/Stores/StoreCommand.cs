@@ -8,6 +8,14 @@ namespace Granary.Server.Stores;
 /// <summary><c>granary store</c>: the life cycle of named stores.</summary>
 internal static class StoreCommand
 {
+    private static readonly Dictionary<string, Func<StoreStatus, double>> Figures = new()
+    {
+        ["size"] = static store => store.SizeBytes,
+        ["requests"] = static store => store.Load?.Requests ?? 0,
+        ["written"] = static store => store.Load?.WrittenBytes ?? 0,
+        ["sent"] = static store => store.Load?.SentBytes ?? 0,
+    };
+
     public static Command Create() => new("store", "Manage named stores, each of which is a complete etcd to its clients.")
     {
         StoreCreateCommand.Create(), List(), Set(), Delete(), Undelete(),
@@ -20,7 +28,9 @@ internal static class StoreCommand
         store.Arity = ArgumentArity.ZeroOrOne;
         var deleted = new Option<bool>("--deleted") { Description = "Include the deleted stores whose data is still kept." };
         var json = Reports.JsonOption();
-        var command = new Command("list", "Show the stores and the members, or one store in detail.") { store, deleted, json };
+        var sort = new Option<string>("--sort") { Description = "The figure to sort by, the largest first. The default is by name." }
+            .AcceptOnlyFromAmong([.. Figures.Keys]);
+        var command = new Command("list", "Show the stores and the members, or one store in detail.") { store, deleted, sort, json };
         return StoreSession.WithAction(command, async (parsed, session, cancellationToken) =>
         {
             var name = parsed.GetValue(store);
@@ -28,6 +38,13 @@ internal static class StoreCommand
             if (name is not null && !listed.Stores.Any(one => one.Name == name))
             {
                 throw StoreSession.NoStore(name);
+            }
+
+            if (parsed.GetValue(sort) is { } figure)
+            {
+                var sorted = listed.Stores.OrderByDescending(Figures[figure]).ToList();
+                listed.Stores.Clear();
+                listed.Stores.Add(sorted);
             }
 
             if (parsed.GetValue(json))

@@ -20,6 +20,13 @@ internal static class StoreReport
             Reports.Print(Reports.Table(5, heads, listed.Stores.Select(RowOf)));
         }
 
+        // A table of its own, so that both fit a terminal.
+        var busy = listed.Stores.Where(static store => store.Load is { Requests: > 0 } or { SentBytes: > 0 }).ToList();
+        if (busy.Count > 0)
+        {
+            Reports.Print(Reports.Table(1, ["per second", "requests", "written", "sent", "delayed", "rejected"], busy.Select(LoadRowOf)));
+        }
+
         foreach (var line in listed.Stores.SelectMany(LinesAbout))
         {
             Console.WriteLine(line);
@@ -44,6 +51,13 @@ internal static class StoreReport
             Field("replicas", $"{store.Replicas.Count} of {settings.Replicas}: {string.Join("; ", store.Replicas.Select(Describe))}");
         }
 
+        if (store.Load is { } load)
+        {
+            var bytes = $"{Reports.Size((long)load.WrittenBytes)} written and {Reports.Size((long)load.SentBytes)} sent";
+            Field("load", $"{Rate(load.Requests)} requests, {bytes} per second");
+        }
+
+        Field("rates", DescribeRates(settings));
         Field("quota", settings.QuotaBytes < 0 ? "none" : Reports.Size(settings.QuotaBytes));
         Field("history", Describe(settings.Retention));
         Field("clients", string.Join(", ", settings.Clients.CommonNames.Select(Reports.Name).DefaultIfEmpty("*")));
@@ -118,6 +132,26 @@ internal static class StoreReport
         _ when retention.Milliseconds % TimeSpan.MillisecondsPerHour == 0 => $"{retention.Milliseconds / TimeSpan.MillisecondsPerHour}h",
         _ => FormattableString.Invariant($"{retention.Milliseconds / 1000.0}s"),
     };
+
+    private static string DescribeRates(StoreSettings settings) => (settings.MaxRequestsPerSecond, settings.MaxBytesPerSecond) switch
+    {
+        (0, 0) => "not limited",
+        (var requests, 0) => $"at most {Reports.Count(requests)} requests per second at each replica",
+        (0, var bytes) => $"at most {Reports.Size(bytes)} per second at each replica",
+        var (requests, bytes) => $"at most {Reports.Count(requests)} requests and {Reports.Size(bytes)} per second at each replica",
+    };
+
+    private static string Rate(double perSecond) => perSecond.ToString(perSecond < 10 ? "0.#" : "N0", CultureInfo.InvariantCulture);
+
+    private static string[] LoadRowOf(StoreStatus store) =>
+    [
+        store.Name,
+        Rate(store.Load.Requests),
+        Reports.Size((long)store.Load.WrittenBytes),
+        Reports.Size((long)store.Load.SentBytes),
+        Rate(store.Load.Delayed),
+        Rate(store.Load.Rejected),
+    ];
 
     private static string Lower<T>(T value)
         where T : struct, Enum => value.ToString().ToLowerInvariant();

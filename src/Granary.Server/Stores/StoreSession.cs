@@ -92,7 +92,8 @@ internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints, Tim
     /// <summary>Refuses the settings that a member of an earlier release would ignore without an error.</summary>
     public async Task RequireKnown(StoreSettings settings, string store, CancellationToken cancellationToken)
     {
-        var isNew = settings is { Trust.Certificates.Count: > 0 } or { Advertise.ClientUrls.Count: > 0 };
+        var isNew = settings is { Trust.Certificates.Count: > 0 } or { Advertise.ClientUrls.Count: > 0 }
+            or { MaxRequestsPerSecond: > 0 } or { MaxBytesPerSecond: > 0 };
         if (isNew && (await Call(admin => admin.ListAsync(store, includeDeleted: false, cancellationToken))).ClusterVersion == 0)
         {
             throw new SettingsException("this member's release has no CAs, rates or URLs of a store: upgrade every member");

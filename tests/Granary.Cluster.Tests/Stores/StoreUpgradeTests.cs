@@ -50,6 +50,48 @@ public sealed class StoreUpgradeTests : StoreTest
     }
 
     [Fact]
+    public async Task The_settings_that_the_last_release_would_ignore_are_refused_until_the_upgrade_is_complete()
+    {
+        NewGroup().Program = await Releases.Program(Releases.Last, Cancellation);
+        await Stores.Found(1, Cancellation);
+        await Create("a");
+        var member = Members[0];
+        var authority = new Authority(member.Home, "ca");
+        string[] settings =
+            ["--max-rate=5", "--max-byte-rate=5MB", "--advertise-client-urls=http://a:1", $"--trusted-ca-file={authority.CertificateFile}"];
+        await AssertAll(exitCode: 1, "upgrade every member", "set", "a");
+
+        member.Program = null;
+        member.Flags.Add($"--listen-client-urls={member.Address},https://127.0.0.1:{LoopbackPorts.Take()}");
+        member.Flags.Add("--auto-tls");
+        member.Flags.Add("--hold-upgrade");
+        await Restart();
+        await AssertAll(exitCode: 1, "need cluster version 5", "set", "a");
+        await AssertAll(exitCode: 1, "need cluster version 5", "create", "b", $"--port={Stores.PortOf("b")}");
+
+        member.Flags.Remove("--hold-upgrade");
+        await Restart();
+        await Eventually.Holds(
+            "the version rises", async () => (await Admin.StoreListAsync(new(), Call)).ClusterVersion >= 5, Generous, Cancellation);
+        await AssertAll(exitCode: 0, "", "set", "a");
+
+        async Task Restart()
+        {
+            await member.Stop(Cancellation);
+            await member.StartAgain(Cancellation);
+        }
+
+        async Task AssertAll(int exitCode, string error, params string[] command)
+        {
+            foreach (var setting in settings)
+            {
+                var run = await Tool.Granary(Cancellation, ["store", .. command, setting, $"--endpoints={member.Address}"]);
+                Assert.True(run.ExitCode == exitCode && run.Error.Contains(error, StringComparison.Ordinal), $"{setting}: {run.All}");
+            }
+        }
+    }
+
+    [Fact]
     public async Task Stores_are_replicated_relayed_and_moved_between_the_releases()
     {
         NewGroup().Program = await Releases.Program(Releases.Last, Cancellation);

@@ -34,6 +34,26 @@ public sealed class StoreHealthTests
     }
 
     [Fact]
+    public void CAs_rates_and_advertised_URLs_wait_for_their_cluster_version()
+    {
+        StoreRow[] rows =
+        [
+            new() { TrustedCas = { Google.Protobuf.ByteString.CopyFrom(1) } },
+            new() { AdvertisedUrls = { "http://a:1" } },
+            new() { MaxRequestsPerSecond = 1 },
+            new() { MaxBytesPerSecond = 1 },
+        ];
+        Assert.All(rows, row => _fleet.Edit(edit => edit.RequireSupported(row)));
+        _fleet.State.Version = ClusterVersion.NamedStores;
+        _fleet.Edit(static edit => edit.RequireSupported(new StoreRow()));
+        foreach (var row in rows)
+        {
+            var refusal = Assert.Throws<Mvcc.Errors.EtcdException>(() => _fleet.Edit(edit => edit.Create(row, isCountExact: false)));
+            Assert.Contains("need cluster version 5", refusal.Message, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
     public void Two_replicas_beside_a_witness_tolerate_no_failure()
     {
         _fleet.AddMembers(3);

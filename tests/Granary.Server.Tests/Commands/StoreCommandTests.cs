@@ -18,8 +18,10 @@ public sealed class StoreCommandTests : StoreCommandTest
 
         var metrics = "";
         await AwaitMetrics(() => metrics.Contains("granary_named_store_state{store=\"team-a\"} 1", StringComparison.Ordinal));
-        var alerts = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "silo-config", "telemetry", "alerts.yml"), Cancellation);
-        var names = alerts.Split(' ', '(', ')').Where(static word => word.StartsWith("granary_named_", StringComparison.Ordinal)).ToList();
+        var names = ((string[])["alerts.yml", "grafana/granary.json"])
+            .Select(static file => File.ReadAllText(Path.Combine(Repository.Root, "silo-config", "telemetry", file)))
+            .SelectMany(static text => text.Split(' ', '(', ')', '{'))
+            .Where(static word => word.StartsWith("granary_named_", StringComparison.Ordinal)).ToList();
         Assert.NotEmpty(names);
         Assert.All(names, name => Assert.Matches($"\n{name}(\\{{store=\"team-a\"\\}}|(?<=host_zones)) ", metrics));
 

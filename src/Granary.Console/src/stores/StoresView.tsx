@@ -37,7 +37,7 @@ export function StoresView() {
         <Figures
           label="List of stores"
           texts={['Store', 'State', 'Leader', 'Replicas', 'Endpoints']}
-          figures={['Size', 'Revision']}
+          figures={['Size', 'Revision', 'Requests/s', 'Written/s', 'Sent/s']}
           hasActions={!readOnly}
         >
           {stores.map((store) => (
@@ -84,7 +84,7 @@ function actionsOf(store: StoreStatus, all: readonly StoreStatus[]): Action[] {
 }
 
 function Row({ store, actions, onAction }: { store: StoreStatus; actions: Action[] | null; onAction: (action: Action) => void }) {
-  const { name, state = 'CREATING', endpoints = [], replicas = [], errors = [], condition = {}, purge_time: purgeTime } = store;
+  const { name, state = 'CREATING', endpoints = [], replicas = [], errors = [], condition = {}, load, purge_time: purgeTime } = store;
   const tone = state === 'READY' ? 'good' : state === 'DEGRADED' || state === 'UNAVAILABLE' ? 'bad' : '';
   const findings = new Set([condition.detail ?? '', ...errors, condition.next_step ?? '', ...(condition.warnings ?? [])]);
   const notes = purgeTime ? [`kept until ${new Date(Number(purgeTime) * 1000).toLocaleString()}`] : [...findings].filter(Boolean);
@@ -120,6 +120,9 @@ function Row({ store, actions, onAction }: { store: StoreStatus; actions: Action
       </td>
       <Figure text={store.revision ? bytes(store.size_bytes ?? 0) : ''} />
       <Figure text={store.revision ?? ''} />
+      <Figure text={load ? number(Math.round(load.requests ?? 0)) : ''} />
+      <Figure text={load ? bytes(Math.round(load.written_bytes ?? 0)) : ''} />
+      <Figure text={load ? bytes(Math.round(load.sent_bytes ?? 0)) : ''} />
       {actions && (
         <td>
           <div class="bar">

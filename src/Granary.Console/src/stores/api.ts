@@ -9,6 +9,9 @@ export interface StoreSettings {
   quota_bytes?: string;
   retention?: { milliseconds?: string; revisions?: string };
   clients?: { common_names?: string[] };
+  advertise?: { client_urls?: string[] };
+  max_requests_per_second?: string;
+  max_bytes_per_second?: string;
 }
 
 export interface StoreStatus {
@@ -24,6 +27,7 @@ export interface StoreStatus {
   errors?: string[];
   purge_time?: string;
   condition?: { detail?: string; next_step?: string; warnings?: string[] };
+  load?: { requests?: number; written_bytes?: number; sent_bytes?: number };
 }
 
 export interface StoreList {

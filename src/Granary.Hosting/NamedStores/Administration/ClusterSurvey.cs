@@ -87,12 +87,26 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
         status.SizeBytes = newest?.SizeBytes ?? 0;
         status.Errors.Add(ErrorsOfPort(store.Port));
         status.Errors.Add(newest?.Alarms.Select(static alarm => $"the alarm {alarm} is active") ?? []);
+        status.Load = LoadOf(store);
         status.State = Health[store.Id].State;
         status.Condition = Health[store.Id].Condition;
         return status;
     }
 
     public static long UnixSeconds(long ticks) => new DateTimeOffset(ticks, TimeSpan.Zero).ToUnixTimeSeconds();
+
+    private StoreLoad LoadOf(StoreRow store)
+    {
+        var loads = store.Replicas.Select(replica => observed.ReportOf(replica)?.Load).OfType<ReplicaLoad>().ToList();
+        return new StoreLoad
+        {
+            Requests = loads.Sum(static load => load.Requests),
+            WrittenBytes = loads.Sum(static load => load.WrittenBytes),
+            SentBytes = loads.Sum(static load => load.SentBytes),
+            Delayed = loads.Sum(static load => load.Delayed),
+            Rejected = loads.Sum(static load => load.Rejected),
+        };
+    }
 
     private string[] WarningsOf(MemberRow host) =>
         QuotaWarnings.OfMember(state, host.Id, observed.ReportOf(host.Id)) is { } warning ? [warning] : [];

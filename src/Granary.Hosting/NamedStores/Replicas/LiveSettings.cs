@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Granary.Api.Traffic;
 using Granary.Backup.Format;
 using Granary.Backup.Targets;
 using Granary.Grains.Maintenance;
@@ -29,6 +30,7 @@ internal sealed class LiveSettings(ServerOptions options, IServiceProvider store
         }
 
         _named.QuotaBytes = row.QuotaBytes;
+        store.GetRequiredService<StoreTraffic>().Limit(row.MaxRequestsPerSecond, row.MaxBytesPerSecond);
         var retention = NamedStoreOptions.CompactionOf(row);
         if (retention != _named.AutoCompaction)
         {

@@ -1,4 +1,5 @@
 using Granary.Api.Membership;
+using Granary.Api.Traffic;
 using Granary.Backup.Uploading;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.Reads;
@@ -48,9 +49,12 @@ internal sealed class OpenReplica : IAsyncDisposable
         _engine = new RaftModule(_context, environment.Network, host);
         _store = new StoreHost(_context, environment.Network, _engine);
         Clients = new ReplicaClients(CreateHandler);
+        Traffic = new ReplicaTraffic(new StoreTraffic(environment.Options.Time), Clients.Traffic, TimeProvider.System);
     }
 
     public ReplicaClients Clients { get; }
+
+    public ReplicaTraffic Traffic { get; }
 
     public ServerStorage? Storage => _store.Storage;
 
@@ -109,7 +113,7 @@ internal sealed class OpenReplica : IAsyncDisposable
     {
         var services = _store.Registrations;
         services.AddSingleton<IHostApplicationLifetime>(_lifetime).AddSingleton(_context.Diagnostics.Loggers);
-        services.AddSingleton(Clients.Calls).AddSingleton(Clients.Traffic);
+        services.AddSingleton(Clients.Calls).AddSingleton(Clients.Traffic).AddSingleton(Traffic.Calls);
         services.AddSingleton(Process.GetRequiredService<ScanSlots>().ForStore());
         services.AddSingleton(Process.GetRequiredService<ResponseBudget>().ForStore());
         services.AddSingleton(Process.GetRequiredService<LeaderConnection>().ForStore(_lifetime.ApplicationStopped));

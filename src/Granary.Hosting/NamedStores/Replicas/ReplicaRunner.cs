@@ -70,6 +70,9 @@ internal sealed partial class ReplicaRunner : IReplicaHost
     /// <summary>Null unless the replica is open.</summary>
     public TimeSpan? BackupLag => _isServing ? _open?.Backup?.Lag : null;
 
+    /// <summary>Null unless the replica is open.</summary>
+    public ReplicaTraffic? Traffic => _isServing ? _open?.Traffic : null;
+
     /// <summary>Whether a client's call could succeed now.</summary>
     public bool HasLeader => Storage is { Leadership.IsLeaderAlive: true } && _open?.Raft is { IsLagging: false };
 
@@ -149,6 +152,7 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             ReceivedBytes = _open?.ReceivedBytes ?? 0,
             HasRecentLeader = raft is { HasRecentLeader: true },
             IsLagging = raft is { IsLagging: true },
+            Load = Traffic?.PerSecond(),
             IsNeverCompacted = state is { CompactedRevision: <= 0 },
             IsMostlyHistory = storage?.Replica.Sizes is { } sizes && sizes.RetainedBytes > 4 * sizes.LiveBytes,
             IsCutOff = raft is { IsCutOff: true },

@@ -1,0 +1,97 @@
+using Google.Protobuf;
+using Granary.Api.Traffic;
+using Granary.Mvcc.Errors;
+using Granary.Protos;
+using Microsoft.Extensions.Time.Testing;
+
+namespace Granary.Api.Tests;
+
+/// <summary>The rates of a named store, on virtual time.</summary>
+public sealed class ThrottleTests
+{
+    private static readonly TimeSpan MaxDelay = TimeSpan.FromSeconds(5);
+    private static readonly PutRequest Put = new() { Key = ByteString.CopyFromUtf8("key") };
+    private static readonly RangeRequest List = new() { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("b") };
+    private static readonly RangeResponse Megabyte = new() { Kvs = { new KeyValue { Value = ByteString.CopyFrom(new byte[1_000_000]) } } };
+
+    private readonly FakeTimeProvider _time = new();
+    private readonly StoreTraffic _traffic;
+
+    public ThrottleTests() => _traffic = new StoreTraffic(_time);
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Calls_above_the_rate_proceed_in_order_and_those_too_late_are_rejected_when_their_time_is_up()
+    {
+        _traffic.Limit(requestsPerSecond: 1, bytesPerSecond: 0);
+        var calls = Enumerable.Range(0, 10).Select(_ => Admit(Put)).ToList();
+        for (var admitted = 2; admitted <= 6; admitted++)
+        {
+            await Task.WhenAll(calls[..admitted]).WaitAsync(Generous, Cancellation);
+            Assert.DoesNotContain(calls[admitted..], static call => call.IsCompleted);
+            _time.Advance(TimeSpan.FromSeconds(1));
+        }
+
+        await calls[6].WaitAsync(Generous, Cancellation);
+        foreach (var late in calls[7..])
+        {
+            Assert.Equal(EtcdError.TooManyRequests, (await Assert.ThrowsAsync<EtcdException>(() => late)).Error);
+        }
+
+        Assert.Equal((5, 3), (_traffic.Delayed, _traffic.Rejected));
+
+        // The rejected calls have left no debt.
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.True(Admit(Put).IsCompletedSuccessfully);
+    }
+
+    [Fact]
+    public async Task A_burst_of_lists_starts_a_few_and_their_responses_delay_the_others()
+    {
+        _traffic.Limit(requestsPerSecond: 0, bytesPerSecond: 1_000_000);
+        var lists = Enumerable.Range(0, 100).Select(_ => Admit(List)).ToList();
+        Assert.Equal(4, lists.Count(static list => list.IsCompleted));
+        var turns = await Task.WhenAll(lists[..4]);
+        Array.ForEach(turns, static turn => turn.Charge(Megabyte));
+
+        var put = Admit(Put);
+        _time.Advance(TimeSpan.FromSeconds(2.9));
+        Assert.False(put.IsCompleted);
+        _time.Advance(TimeSpan.FromSeconds(0.2));
+        await put.WaitAsync(Generous, Cancellation);
+        turns[0].Dispose();
+        await lists[4].WaitAsync(Generous, Cancellation);
+        Assert.False(lists[5].IsCompleted);
+    }
+
+    [Fact]
+    public async Task A_canceled_call_returns_its_tokens_and_a_change_of_the_limit_ends_all_delays()
+    {
+        _traffic.Limit(requestsPerSecond: 1, bytesPerSecond: 0);
+        await Task.WhenAll(Admit(Put), Admit(Put));
+        using var canceling = new CancellationTokenSource();
+        var canceled = _traffic.Throttle!.Admit(Put, MaxDelay, canceling.Token).AsTask();
+        await canceling.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => canceled);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.True(Admit(Put).IsCompletedSuccessfully);
+
+        var waiting = Enumerable.Range(0, 20).Select(_ => Admit(Put)).ToList();
+        _traffic.Limit(requestsPerSecond: 0, bytesPerSecond: 0);
+        await Task.WhenAll(waiting).WaitAsync(Generous, Cancellation);
+        Assert.Null(_traffic.Throttle);
+    }
+
+    [Fact]
+    public void The_waiting_requests_are_bounded()
+    {
+        _traffic.Limit(requestsPerSecond: 1, bytesPerSecond: 0);
+        var large = new PutRequest { Value = Megabyte.Kvs[0].Value };
+        var calls = Enumerable.Range(0, 200).Select(_ => Admit(large)).ToList();
+        Assert.InRange(calls.Count(static call => !call.IsCompleted), 60, 70);
+        Assert.True(calls[^1].IsFaulted);
+    }
+
+    private Task<Throttle.Turn> Admit(IMessage request) => _traffic.Throttle!.Admit(request, MaxDelay, Cancellation).AsTask();
+}
