@@ -39,6 +39,9 @@ internal sealed class GranaryFleet(StoresOptions options, CancellationToken stop
     /// <summary>Waits until all stores are ready, and lists them.</summary>
     public async Task<IReadOnlyList<StoreStatus>> List() => (await AwaitReady("all stores are ready", static _ => true)).Stores;
 
+    public async Task Set(int store, StoreSettings settings) =>
+        await _cluster.Admin.StoreSetAsync(new StoreSetRequest { Name = NameOf(store), Settings = settings }, cancellationToken: Stop);
+
     public Task AddMember() => _cluster.AddHost(Stop);
 
     /// <summary>Returns the number of moves, once the old replicas' files are deleted.</summary>

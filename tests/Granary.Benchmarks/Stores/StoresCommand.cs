@@ -45,6 +45,11 @@ internal static class StoresCommand
                     await new ZoneOutages(options, report, cancellationToken).Run();
                 }
 
+                if (parts.Contains(StoresPart.Neighbor))
+                {
+                    await new NoisyNeighbor(options, report, cancellationToken).Run();
+                }
+
                 if (parts.Contains(StoresPart.Gate))
                 {
                     var gate = new StoresGate(options with { Stores = parsed.GetValue(stores) ?? 100 }, report, cancellationToken);

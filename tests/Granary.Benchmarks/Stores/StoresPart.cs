@@ -13,5 +13,6 @@ internal enum StoresPart
     Shared,
     Scale,
     Zones,
+    Neighbor,
     Gate,
 }
