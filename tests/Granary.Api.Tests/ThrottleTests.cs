@@ -93,5 +93,47 @@ public sealed class ThrottleTests
         Assert.True(calls[^1].IsFaulted);
     }
 
+    [Fact]
+    public async Task Slow_lists_delay_no_read_of_one_key()
+    {
+        _traffic.Limit(requestsPerSecond: 0, bytesPerSecond: 1_000_000);
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Admit(List)));
+        Assert.False(Admit(new DeleteRangeRequest { Key = List.Key, RangeEnd = List.RangeEnd, PrevKv = true }).IsCompleted);
+        Assert.True(Admit(new RangeRequest { Key = List.Key }).IsCompletedSuccessfully);
+    }
+
+    [Fact]
+    public async Task A_call_that_the_request_rate_rejects_returns_its_bytes()
+    {
+        _traffic.Limit(requestsPerSecond: 1, bytesPerSecond: 10_000);
+        await Task.WhenAll(Admit(Put), Admit(Put));
+        var rejected = _traffic.Throttle!.Admit(new PutRequest { Value = Megabyte.Kvs[0].Value }, TimeSpan.Zero, Cancellation);
+        await Assert.ThrowsAsync<EtcdException>(rejected.AsTask);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.True(Admit(Put).IsCompletedSuccessfully);
+    }
+
+    [Fact]
+    public async Task One_event_for_many_watchers_leaves_room_for_calls()
+    {
+        _traffic.Limit(requestsPerSecond: 0, bytesPerSecond: 1_000_000);
+        var events = Enumerable.Range(0, 1000).Select(_ => _traffic.Throttle!.PaceResponse(100_000, Cancellation).AsTask()).ToList();
+        Assert.InRange(events.Count(static sent => sent.IsCompleted), 10, 11);
+        var put = Admit(Put);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        await put.WaitAsync(Generous, Cancellation);
+    }
+
+    [Theory]
+    [InlineData("health", true)]
+    [InlineData("/tenant/registry/health", true)]
+    [InlineData("/registry/configmaps/default/health", false)]
+    public async Task Only_a_health_check_passes_a_debt(string key, bool passes)
+    {
+        _traffic.Limit(requestsPerSecond: 0, bytesPerSecond: 10_000);
+        (await Admit(Put)).Charge(Megabyte);
+        Assert.Equal(passes, Admit(new RangeRequest { Key = ByteString.CopyFromUtf8(key) }).IsCompleted);
+    }
+
     private Task<Throttle.Turn> Admit(IMessage request) => _traffic.Throttle!.Admit(request, MaxDelay, Cancellation).AsTask();
 }

@@ -164,9 +164,10 @@ internal sealed class RequestPipeline(
                     : default;
 
                 // A caller that the service will reject must not raise the alarm.
-                if (!quota.TryAdmit(Quota.CostOf(request)) && callers.IsUser(call))
+                var cost = Quota.CostOf(request);
+                if (!quota.TryAdmit(cost) && callers.IsUser(call))
                 {
-                    await quota.AdmitOrRaiseAlarm(Quota.CostOf(request), deadline).WaitAsync(deadline.Token);
+                    await quota.AdmitOrRaiseAlarm(cost, deadline).WaitAsync(deadline.Token);
                 }
 
                 if (rules.HasFlag(MethodRules.Unlimited))
@@ -183,7 +184,7 @@ internal sealed class RequestPipeline(
                 if (traffic is not null)
                 {
                     turn.Charge(response as IMessage);
-                    if (Quota.CostOf(request) > 0)
+                    if (cost > 0)
                     {
                         traffic.CountWritten(request!.CalculateSize());
                     }

@@ -10,15 +10,20 @@ namespace Granary.Api.Traffic;
 /// <list type="number">
 /// <item>A call takes its tokens when it arrives, and sleeps until the earlier debt is paid. So calls proceed in order.</item>
 /// <item>A call whose turn would come too late takes none. It is rejected when its time is up, which slows a client's retries.</item>
-/// <item>A response is charged when its size is known, and delays later calls. Reads therefore run a few at a time: otherwise a burst of
-/// large lists would all start before the first is charged.</item>
-/// <item>The messages of a stream have no deadline, and are only delayed.</item>
+/// <item>A response is charged when its size is known, and delays later calls. Lists therefore run a few at a time: otherwise a burst of
+/// large ones would all start before the first is charged.</item>
+/// <item>The messages of a stream have no deadline, and are only delayed. Large ones take their tokens a few at a time: otherwise one
+/// event for a thousand watchers would leave a debt that rejects every call for minutes.</item>
 /// </list>
 /// </remarks>
-[SuppressMessage("Design", "CA1001", Justification = "The semaphore has no wait handle, and calls outlast a change of the limits.")]
+[SuppressMessage("Design", "CA1001", Justification = "The semaphores have no wait handle, and calls outlast a change of the limits.")]
 internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, StoreTraffic traffic, TimeProvider time)
 {
-    private const int MaxConcurrentReads = 4;
+    private const int MaxConcurrentLists = 4;
+    private const int MaxWaitingLargeMessages = 4;
+
+    // A Kubernetes object of that name has more: /registry/configmaps/default/health.
+    private const int MaxHealthKeySlashes = 3;
 
     // The memory of the waiting calls: their requests, and an estimate of the rest.
     private const long MaxWaitingBytes = 64 << 20;
@@ -29,7 +34,8 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
 
     private readonly TokenBucket _requests = new();
     private readonly TokenBucket _bytes = new();
-    private readonly SemaphoreSlim _reads = new(MaxConcurrentReads);
+    private readonly SemaphoreSlim _lists = new(MaxConcurrentLists);
+    private readonly SemaphoreSlim _largeMessages = new(MaxWaitingLargeMessages);
     private readonly TaskCompletionSource _lifted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _waitingBytes;
 
@@ -47,12 +53,13 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
     {
         if (IsHealthCheck(request))
         {
-            return new Turn(this, isRead: false);
+            return default;
         }
 
         var start = time.GetTimestamp();
         var bytes = request?.CalculateSize() ?? 0;
         Turn turn = default;
+        (long Requests, long Bytes) taken = default;
         try
         {
             if (Interlocked.Add(ref _waitingBytes, bytes + BytesPerCall) > MaxWaitingBytes + bytes)
@@ -60,21 +67,34 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
                 throw Rejection();
             }
 
-            var isRead = bytesPerSecond > 0 && IsRead(request);
-            if (isRead && !await _reads.WaitAsync(Left(), cancellationToken))
+            // The waits follow each other, and the last one spaces the calls. For a list, that is the wait for bytes.
+            var isDelayed = false;
+            var isList = bytesPerSecond > 0 && IsList(request);
+            if (isList)
             {
-                throw Rejection();
+                isDelayed = await Wait(_requests, 1, requestsPerSecond, Left(), cancellationToken);
+                taken.Requests = 1;
+                if (!await _lists.WaitAsync(Left(), cancellationToken))
+                {
+                    throw Rejection();
+                }
             }
 
-            // One after the other, so that the calls that have waited for bytes do not all start together.
-            turn = new Turn(this, isRead);
-            var isDelayed = await Wait(_bytes, bytes, bytesPerSecond, Left(), cancellationToken);
-            isDelayed |= await Wait(_requests, 1, requestsPerSecond, Left(), cancellationToken);
+            turn = new Turn(this, isList);
+            isDelayed |= await Wait(_bytes, bytes, bytesPerSecond, Left(), cancellationToken);
+            taken.Bytes = bytes;
+            if (!isList)
+            {
+                isDelayed |= await Wait(_requests, 1, requestsPerSecond, Left(), cancellationToken);
+            }
+
             CountIf(isDelayed);
             return turn;
         }
         catch
         {
+            _requests.Return(taken.Requests);
+            _bytes.Return(taken.Bytes);
             turn.Dispose();
             throw;
         }
@@ -90,22 +110,44 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
         CountIf(await Wait(_requests, 1, requestsPerSecond, MaxStreamDelay, cancellationToken));
 
     /// <summary>Returns whether it has waited.</summary>
-    public async ValueTask<bool> PaceResponse(long bytes, CancellationToken cancellationToken) =>
-        CountIf(await Wait(_bytes, bytes, bytesPerSecond, MaxStreamDelay, cancellationToken));
+    public async ValueTask<bool> PaceResponse(long bytes, CancellationToken cancellationToken)
+    {
+        if (bytes <= bytesPerSecond / 100)
+        {
+            return CountIf(await Wait(_bytes, bytes, bytesPerSecond, MaxStreamDelay, cancellationToken));
+        }
+
+        await _largeMessages.WaitAsync(cancellationToken);
+        try
+        {
+            return CountIf(await Wait(_bytes, bytes, bytesPerSecond, MaxStreamDelay, cancellationToken));
+        }
+        finally
+        {
+            _largeMessages.Release();
+        }
+    }
 
     // etcdctl reads the key "health" and the alarms, and kube-apiserver reads PREFIX/health.
     private static bool IsHealthCheck(IMessage? request) => request switch
     {
         StatusRequest or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get } => true,
-        RangeRequest { RangeEnd.IsEmpty: true } range => range.Key.Span.SequenceEqual("health"u8) || range.Key.Span.EndsWith("/health"u8),
+        RangeRequest { RangeEnd.IsEmpty: true } range => IsHealthKey(range.Key.Span),
         _ => false,
     };
 
-    // A txn that reads only single keys is usually a write, which must share its flush with others.
-    private static bool IsRead(IMessage? request) => request is RangeRequest
-        || (request is TxnRequest txn && txn.Success.Concat(txn.Failure).Any(IsList));
+    private static bool IsHealthKey(ReadOnlySpan<byte> key) =>
+        key.SequenceEqual("health"u8) || (key.EndsWith("/health"u8) && key.Count((byte)'/') <= MaxHealthKeySlashes);
 
-    private static bool IsList(RequestOp op) => op.RequestRange is { RangeEnd.IsEmpty: false } || IsRead(op.RequestTxn);
+    // Whether the response can hold any number of keys.
+    private static bool IsList(IMessage? request) => request switch
+    {
+        RangeRequest range => !range.RangeEnd.IsEmpty,
+        DeleteRangeRequest deletion => !deletion.RangeEnd.IsEmpty && deletion.PrevKv,
+        TxnRequest txn => txn.Success.Any(IsList) || txn.Failure.Any(IsList),
+        RequestOp op => IsList(op.RequestRange) || IsList(op.RequestDeleteRange) || IsList(op.RequestTxn),
+        _ => false,
+    };
 
     private async ValueTask<bool> Wait(
         TokenBucket bucket, long amount, long perSecond, TimeSpan maxDelay, CancellationToken cancellationToken)
@@ -149,7 +191,7 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
     private void Charge(IMessage response) => _bytes.Take(response.CalculateSize(), bytesPerSecond, time);
 
     /// <summary>An admitted call. The default value does nothing.</summary>
-    public readonly struct Turn(Throttle? throttle, bool isRead) : IDisposable
+    public readonly struct Turn(Throttle? throttle, bool isList) : IDisposable
     {
         public void Charge(IMessage? response)
         {
@@ -161,9 +203,9 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
 
         public void Dispose()
         {
-            if (isRead)
+            if (isList)
             {
-                throttle!._reads.Release();
+                throttle!._lists.Release();
             }
         }
     }

@@ -121,7 +121,7 @@ public sealed class StoreTenantCommandTests : StoreCommandTest
         var change = watch.ResponseStream.MoveNext(Cancellation);
 
         var start = Stopwatch.GetTimestamp();
-        var rejected = kv.PutAsync(new() { Key = Bytes("late") }, deadline: DateTime.UtcNow.AddSeconds(4), cancellationToken: Cancellation);
+        var rejected = kv.PutAsync(new() { Key = Bytes("late") }, cancellationToken: Cancellation);
         using var keepAlive = leases.LeaseKeepAlive(cancellationToken: Cancellation);
         await keepAlive.RequestStream.WriteAsync(new() { ID = 1 }, Cancellation);
         Assert.True(await keepAlive.ResponseStream.MoveNext(Cancellation));
@@ -131,14 +131,16 @@ public sealed class StoreTenantCommandTests : StoreCommandTest
         await Put("quiet", bytes: 1_000_000);
 
         Assert.Equal("etcdserver: too many requests", (await Assert.ThrowsAsync<RpcException>(() => rejected.ResponseAsync)).Status.Detail);
-        Assert.True(Stopwatch.GetElapsedTime(start) > TimeSpan.FromSeconds(2));
+        Assert.True(Stopwatch.GetElapsedTime(start) > TimeSpan.FromSeconds(10));
+        await Cluster.Await("noisy", static store => store.Condition.Warnings.Any(WarnsOfRate), Cancellation);
         Assert.Equal(1, Total(await PlainHttp.Get($"{First.Address}/metrics", Cancellation), "rejected", "noisy"));
-        Assert.Contains((await StatusOf("noisy")).Condition.Warnings, static text => text.Contains("--max-rate", StringComparison.Ordinal));
         Assert.False(change.IsCompleted);
 
         Expect(0, "at most 1,000 requests per second", await Store("set noisy --max-byte-rate 0"));
         Assert.True(await change.WaitAsync(Generous, Cancellation));
         Assert.Equal(0, (await kv.RangeAsync(new() { Key = Bytes("late") }, cancellationToken: Cancellation)).Count);
+
+        static bool WarnsOfRate(string warning) => warning.Contains("--max-rate", StringComparison.Ordinal);
     }
 
     private static long Total(string page, string name, string store) => long.Parse(
