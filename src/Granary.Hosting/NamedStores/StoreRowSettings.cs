@@ -150,11 +150,16 @@ internal static partial class StoreRowSettings
             "a store's CAs need TLS: start the members with an https:// URL in --listen-client-urls");
         try
         {
-            StoreAuthorities.Check(StoreAuthorities.Load(trust.Certificates.Select(static der => der.Memory)));
+            var authorities = StoreAuthorities.Load(trust.Certificates.Select(static der => der.Memory));
+            StoreAuthorities.Check(authorities);
+            if (member.Tls.TrustedCaFile is { } file)
+            {
+                StoreAuthorities.CheckIndependent(authorities, CertificateFiles.ReadAll(file, "trusted-ca-file"));
+            }
         }
-        catch (Exception exception) when (exception is FormatException or CryptographicException)
+        catch (Exception exception) when (exception is FormatException or CryptographicException or SettingsException)
         {
-            var reason = exception is FormatException ? exception.Message : "one is not a certificate in DER";
+            var reason = exception is CryptographicException ? "one is not a certificate in DER" : exception.Message;
             throw CatalogErrors.Invalid($"the store's CAs cannot be used: {reason}");
         }
     }

@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using Granary.Security.Trust;
 using Granary.Settings;
 
 namespace Granary.Security.Tls;
@@ -46,6 +47,43 @@ internal static class StoreAuthorities
         {
             throw new FormatException("every CA has expired, so no client could connect");
         }
+    }
+
+    /// <summary>Refuses CAs whose clients the server would admit too, or that would admit the server's clients.</summary>
+    /// <exception cref="FormatException">One is a CA of the server, or is above or below one.</exception>
+    public static void CheckIndependent(X509Certificate2Collection authorities, X509Certificate2Collection ofServer)
+    {
+        X509Certificate2Collection all = [.. authorities, .. ofServer];
+        foreach (var own in authorities)
+        {
+            if (ofServer.FirstOrDefault(other => DescendsFrom(own, other, all) || DescendsFrom(other, own, all)) is { } related)
+            {
+                throw new FormatException(
+                    $"{own.Subject} is in one chain with {related.Subject} of the server's --trusted-ca-file, so the same clients "
+                    + "could open both this store and others: give the store a root CA of its own");
+            }
+        }
+    }
+
+    // Compares keys and signatures, because the CAs of different tenants often have the same name.
+    private static bool DescendsFrom(X509Certificate2 certificate, X509Certificate2 ancestor, X509Certificate2Collection candidates)
+    {
+        using var chain = new X509Chain { ChainPolicy = ChainTrust.Policy(candidates) };
+        chain.Build(certificate);
+        foreach (var link in chain.ChainElements)
+        {
+            if (link.Certificate.GetPublicKey().AsSpan().SequenceEqual(ancestor.GetPublicKey()))
+            {
+                return true;
+            }
+
+            if (link.ChainElementStatus.Any(static status => status.Status.HasFlag(X509ChainStatusFlags.NotSignatureValid)))
+            {
+                return false;
+            }
+        }
+
+        return false;
     }
 
     // Old roots have no basic constraints, and a self-signed client certificate is its own CA.

@@ -147,6 +147,12 @@ public sealed class StoreTrustTests : StoreTest
             Assert.True(run.ExitCode != 0 && run.Error.Contains($"--trusted-ca-file: {file} ") && run.Error.Contains(reason), run.All);
         }
 
+        foreach (var related in (Authority[])[_server, new(Home, "intermediate", above: _server)])
+        {
+            var run = await Run("set", "a", "--trusted-ca-file", related.CertificateFile);
+            Assert.True(run.ExitCode != 0 && run.Error.Contains("a root CA of its own"), run.All);
+        }
+
         var admin = new StoreAdmin.StoreAdminClient(Connect(UrlsOf(Default, Members[0])[0], _server));
         var garbage = new StoreSettings { Trust = new() { Certificates = { Bytes("text") } } };
         await AssertFails(admin.StoreSetAsync(new() { Name = "a", Settings = garbage }, Call), StatusCode.InvalidArgument, "in DER");
