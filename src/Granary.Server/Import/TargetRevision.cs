@@ -16,7 +16,12 @@ internal static class TargetRevision
     public static async Task<long> Raise(
         RemoteServer source, RemoteServer target, LiveImportOptions options, CancellationToken cancellationToken)
     {
-        var (ofSource, _) = await KeyPages.Count(source, options.Keys, cancellationToken);
+        var (ofSource, keys) = await KeyPages.Count(source, options.Keys, cancellationToken);
+        if (keys == 0)
+        {
+            throw new SettingsException("--bump-revision cannot be undone, and the source has no key to copy: check --from and --prefix");
+        }
+
         if (options.BumpRevision > (ulong)Math.Max(0, RevisionBumpRecord.MaxRevision - ofSource))
         {
             throw new SettingsException($"--bump-revision: the source's revision {ofSource} cannot be increased by {options.BumpRevision}");

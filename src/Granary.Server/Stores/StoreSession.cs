@@ -4,6 +4,7 @@ using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Protos;
 using Granary.Protos.Admin;
+using Granary.Replication.Engines;
 using Granary.Server.Commands;
 using Granary.Settings;
 using Grpc.Core;
@@ -94,9 +95,20 @@ internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints, Tim
     {
         var isNew = settings is { Trust.Certificates.Count: > 0 } or { Advertise.ClientUrls.Count: > 0 }
             or { MaxRequestsPerSecond: > 0 } or { MaxBytesPerSecond: > 0 };
-        if (isNew && (await Call(admin => admin.ListAsync(store, includeDeleted: false, cancellationToken))).ClusterVersion == 0)
+        if (!isNew)
         {
-            throw new SettingsException("this member's release has no CAs, rates or URLs of a store: upgrade every member");
+            return;
+        }
+
+        // The member that responds here may be newer than the one that receives the change.
+        var listed = await Call(admin => admin.ListAsync(store, includeDeleted: false, cancellationToken));
+        if (listed.ClusterVersion < ClusterVersion.Tenants)
+        {
+            throw new GranaryException(
+                $"{ServerPrefix}a store's own CAs, rates and URLs need cluster version {ClusterVersion.Tenants}: "
+                + "upgrade every member, and start it without --hold-upgrade",
+                StatusCode.FailedPrecondition,
+                mayHaveHappened: false);
         }
     }
 
