@@ -24,6 +24,7 @@ internal static class BenchCommand
         CompareCommand.CreateScale(),
         CompareCommand.CreateWatch(),
         CompareCommand.CreateCatchUp(),
+        CompareCommand.CreateApiServer(),
         CompareCommand.CreateSnapshot(),
         CompareCommand.CreateCompaction(),
         CompareCommand.CreateLease(),

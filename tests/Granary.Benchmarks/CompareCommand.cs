@@ -114,6 +114,17 @@ internal static class CompareCommand
                 new CatchUpComparison(Options(quick, parsed.GetValue(rounds)), parsed.GetValue(engine)!, report).Run(token));
     }
 
+    public static Command CreateApiServer()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "apiserver",
+            "Compare Granary with etcd as the store of a real kube-apiserver.",
+            [rounds],
+            (parsed, quick, report, token) =>
+                new ApiServerComparison(Options(quick, parsed.GetValue(rounds)).Rounds, TimeSpan.FromSeconds(30), report).Run(token));
+    }
+
     public static Command CreateSnapshot()
     {
         var rounds = RoundsOption();

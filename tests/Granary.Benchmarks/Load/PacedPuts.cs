@@ -1,11 +1,9 @@
-using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Protos;
-using HdrHistogram;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>An open loop: each put starts on schedule, whether or not earlier puts have completed.</summary>
+/// <summary>Small puts in an <see cref="OpenLoop"/>.</summary>
 internal static class PacedPuts
 {
     private const int Keys = 10_000;
@@ -24,29 +22,14 @@ internal static class PacedPuts
     public static async Task<Percentiles> RunWhile(Uri endpoint, int perSecond, Func<TimeSpan, bool> goesOn, CancellationToken cancellationToken, string? token = null)
     {
         var connections = Connection.Open(endpoint, Connections, token is null ? null : new Credentials(Token: token));
-        var latencies = new LongConcurrentHistogram(1, 60_000_000, 3);
-        var running = new List<Task>();
-        var begin = Stopwatch.GetTimestamp();
-        for (var i = 0; goesOn(Stopwatch.GetElapsedTime(begin));)
-        {
-            for (var due = (int)(Stopwatch.GetElapsedTime(begin).TotalSeconds * perSecond); i < due; i++)
-            {
-                running.Add(Put(connections[i % Connections], i));
-            }
-
-            await Task.Delay(1, cancellationToken);
-        }
-
-        await Task.WhenAll(running);
+        var latencies = await OpenLoop.Run(perSecond, goesOn, Put, cancellationToken);
         Array.ForEach(connections, connection => connection.Dispose());
-        return Percentiles.Of(latencies);
+        return latencies;
 
-        async Task Put(Connection connection, int i)
+        Task Put(int number)
         {
-            var start = Stopwatch.GetTimestamp();
-            await connection.Kv.PutAsync(
-                new PutRequest { Key = ByteString.CopyFromUtf8($"paced{i % Keys}"), Value = Value }, cancellationToken: cancellationToken);
-            latencies.RecordValue(Math.Max(1, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds));
+            var request = new PutRequest { Key = ByteString.CopyFromUtf8($"paced{number % Keys}"), Value = Value };
+            return connections[number % Connections].Kv.PutAsync(request, cancellationToken: cancellationToken).ResponseAsync;
         }
     }
 }

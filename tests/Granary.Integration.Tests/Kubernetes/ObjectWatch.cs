@@ -40,8 +40,6 @@ internal sealed class ObjectWatch : IAsyncDisposable
         }
     }
 
-    public static string NameOf(JsonElement item) => item.GetProperty("metadata").GetProperty("name").GetString()!;
-
     public async ValueTask DisposeAsync()
     {
         await _end.CancelAsync();
@@ -57,7 +55,8 @@ internal sealed class ObjectWatch : IAsyncDisposable
             while (await lines.ReadLineAsync(_end.Token) is { } line)
             {
                 using var told = JsonDocument.Parse(line);
-                _events.Enqueue((told.RootElement.GetProperty("type").GetString()!, NameOf(told.RootElement.GetProperty("object"))));
+                var name = ControlPlane.NameOf(told.RootElement.GetProperty("object"));
+                _events.Enqueue((told.RootElement.GetProperty("type").GetString()!, name));
             }
         }
     }

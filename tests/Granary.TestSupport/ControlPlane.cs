@@ -4,13 +4,13 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 
-namespace Granary.Integration.Tests.Kubernetes;
+namespace Granary.TestSupport;
 
 /// <summary>
 /// The released Kubernetes control plane (API server, controller manager and scheduler), with Granary in place of etcd. There are no
 /// machines: a node is only an API object, and nothing runs the pods scheduled to it.
 /// </summary>
-internal sealed class ControlPlane : IAsyncDisposable
+public sealed class ControlPlane : IAsyncDisposable
 {
     private const string Token = "secret";
 
@@ -82,6 +82,8 @@ internal sealed class ControlPlane : IAsyncDisposable
         }
     }
 
+    public static string NameOf(JsonElement item) => item.GetProperty("metadata").GetProperty("name").GetString()!;
+
     /// <summary>Restarts the API server with a new key for service account tokens. Of the earlier keys it keeps only the last.</summary>
     public async Task RotateServiceAccountKey(CancellationToken cancellationToken)
     {
@@ -127,7 +129,7 @@ internal sealed class ControlPlane : IAsyncDisposable
         {
             var query = $"{path}?limit={pageSize}" + (next is null ? "" : $"&continue={Uri.EscapeDataString(next)}");
             using var page = JsonDocument.Parse(await Http.GetStringAsync(new Uri(query, UriKind.Relative), cancellationToken));
-            names.AddRange(page.RootElement.GetProperty("items").EnumerateArray().Select(ObjectWatch.NameOf));
+            names.AddRange(page.RootElement.GetProperty("items").EnumerateArray().Select(NameOf));
             next = page.RootElement.GetProperty("metadata").TryGetProperty("continue", out var more) ? more.GetString() : null;
         }
         while (!string.IsNullOrEmpty(next));
@@ -187,7 +189,7 @@ internal sealed class ControlPlane : IAsyncDisposable
                     return false;
                 }
             },
-            IntegrationTest.Generous,
+            Timeouts.Extended,
             cancellationToken);
     }
 

@@ -1,0 +1,103 @@
+using System.Net.Http.Headers;
+using System.Net.Http.Json;
+using Granary.Benchmarks.Load;
+using Granary.Benchmarks.Reports;
+using Granary.TestSupport;
+
+namespace Granary.Benchmarks.Comparisons;
+
+/// <summary>Runs a real kube-apiserver on each store, over mutual TLS, and updates pods and node leases at a fixed rate.</summary>
+internal sealed class ApiServerComparison(int rounds, TimeSpan duration, Report report)
+{
+    private const int Pods = 1000;
+    private const int Nodes = 500;
+
+    // Half of them renew each node's lease every ten seconds, as a kubelet does.
+    private const int UpdatesPerSecond = 100;
+
+    // The API server adds about 2 KB to a pod, which then has the median size of the recording.
+    private const int AnnotationBytes = 4000;
+
+    private const string PodsPath = "/api/v1/namespaces/kube-public/pods";
+    private const string LeasesPath = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+
+    private static readonly MediaTypeHeaderValue MergePatch = new("application/merge-patch+json");
+
+    public async Task Run(CancellationToken cancellationToken)
+    {
+        var title = $"kube-apiserver, {UpdatesPerSecond} updates per second";
+        var results = await Rounds<Result>.Run(rounds, title, product => Measure(product, cancellationToken));
+        var table = report.Table(title);
+        results.Row(table, "store's CPU, % of a core", "F1", Better.Less, static result => result.CpuPercent, isPrincipal: true);
+        results.Row(table, "store's anonymous memory, MB", "F0", Better.Less, static result => result.AnonymousMegabytes);
+        results.Row(table, "store's disk writes, MB/s", "F2", Better.Less, static result => result.WrittenMegabytesPerSecond);
+        results.Row(table, "API's p50, ms", "F1", Better.Less, static result => result.Latency.P50);
+        results.Row(table, "API's p99, ms", "F1", Better.Less, static result => result.Latency.P99, isPrincipal: true);
+    }
+
+    private static async Task Create(HttpClient api, CancellationToken cancellationToken)
+    {
+        var options = new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = cancellationToken };
+        await Parallel.ForAsync(0, Pods, options, async (number, token) =>
+        {
+            var annotation = Convert.ToHexString(KubernetesObjects.Value(0, new Random(number)).Span[..(AnnotationBytes / 2)]);
+            var pod = new
+            {
+                metadata = new { name = $"pod-{number}", annotations = new { configuration = annotation } },
+                spec = new { containers = new[] { new { name = "main", image = "application" } } },
+            };
+            await Send(api.PostAsJsonAsync(PodsPath, pod, token), token);
+        });
+        await Parallel.ForAsync(0, Nodes, options, async (number, token) =>
+            await Send(api.PostAsJsonAsync(LeasesPath, new { metadata = new { name = $"node-{number}" } }, token), token));
+    }
+
+    private static Task Update(HttpClient api, int number, CancellationToken cancellationToken)
+    {
+        var now = $"{DateTime.UtcNow:yyyy-MM-ddTHH:mm:ss.ffffff}Z";
+        var (path, patch) = number % 2 == 0
+            ? ($"{PodsPath}/pod-{number / 2 % Pods}/status", JsonContent.Create(new { status = new { message = now } }, MergePatch))
+            : ($"{LeasesPath}/node-{number / 2 % Nodes}", JsonContent.Create(new { spec = new { renewTime = now } }, MergePatch));
+        return Send(api.PatchAsync(new Uri(path, UriKind.Relative), patch, cancellationToken), cancellationToken);
+    }
+
+    private static async Task Send(Task<HttpResponseMessage> request, CancellationToken cancellationToken)
+    {
+        using var response = await request;
+        if (!response.IsSuccessStatusCode)
+        {
+            var reason = await response.Content.ReadAsStringAsync(cancellationToken);
+            throw new InvalidOperationException($"The API server has failed: {reason}");
+        }
+    }
+
+    private async Task<Result> Measure(Product product, CancellationToken cancellationToken)
+    {
+        await using var store = Server.NotStarted(product);
+        var tls = MutualTls.AddTo(store, separatesHttp: true);
+        await store.StartAgain(cancellationToken);
+        var (certificate, key) = tls.Credentials.Client!.Value;
+        string[] flags =
+        [
+            $"--etcd-servers={tls.Endpoint.GetLeftPart(UriPartial.Authority)}", $"--etcd-cafile={tls.Credentials.AuthorityFile}",
+            $"--etcd-certfile={certificate}", $"--etcd-keyfile={key}",
+
+            // No controller creates the pods' service account.
+            "--disable-admission-plugins=ServiceAccount",
+        ];
+        await using var kubernetes = await ControlPlane.Start(flags, cancellationToken, isApiOnly: true);
+        await Create(kubernetes.Http, cancellationToken);
+
+        var (cpu, written) = (ProcessSample.Of(store.ProcessId).Cpu, ProcessSample.DiskWrittenMegabytes(store.ProcessId));
+        var api = kubernetes.Http;
+        var latency = await OpenLoop.Run(
+            UpdatesPerSecond, elapsed => elapsed < duration, number => Update(api, number, cancellationToken), cancellationToken);
+        return new Result(
+            100 * (ProcessSample.Of(store.ProcessId).Cpu - cpu) / duration,
+            ProcessSample.AnonymousMegabytes(store.ProcessId),
+            (ProcessSample.DiskWrittenMegabytes(store.ProcessId) - written) / duration.TotalSeconds,
+            latency);
+    }
+
+    private sealed record Result(double CpuPercent, double AnonymousMegabytes, double WrittenMegabytesPerSecond, Percentiles Latency);
+}
