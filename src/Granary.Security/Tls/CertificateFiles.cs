@@ -73,8 +73,8 @@ internal sealed record CertificateFiles(SslStreamCertificateContext Server, X509
                 ? throw new FormatException("it is larger than 64 MiB")
                 : read(File.ReadAllBytes(file));
         }
-        catch (Exception exception) when (exception is FormatException or CryptographicException or IOException or UnauthorizedAccessException
-            or ArgumentException or NotSupportedException)
+        catch (Exception exception) when (exception is FormatException or CryptographicException or IOException
+            or UnauthorizedAccessException or ArgumentException or NotSupportedException)
         {
             var problem = exception switch
             {
