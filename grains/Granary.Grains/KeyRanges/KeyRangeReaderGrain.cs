@@ -37,7 +37,8 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         using var span = GrainTrace.StartWork("evaluate", GrainTrace.Caller());
         using var view = replica.View();
         EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
-        var first = await FirstStep.Run(() => new RangeEvaluation(request, view), EntriesPerStep, IsPast(request, view), cancellationToken);
+        var first = await FirstStep.Run(
+            () => new RangeEvaluation(request, view), EntriesPerStep, IsPast(request, view.Revision), cancellationToken);
         using var evaluation = first.Evaluation;
         var response = first.IsComplete
             ? evaluation.Response()
@@ -52,7 +53,10 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         using var view = replica.View();
         EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
         var first = await FirstStep.Run(
-            () => new ChunkEvaluation(view, request, from, maxKeyValues), EntriesPerTurn, IsPast(request, view), cancellationToken);
+            () => new ChunkEvaluation(view, request, from, maxKeyValues),
+            EntriesPerTurn,
+            IsPast(request, view.Revision),
+            cancellationToken);
         using var evaluation = first.Evaluation;
         return first.IsComplete ? evaluation.Chunk() : await Scan(() => Finish(evaluation, cancellationToken), cancellationToken);
     }
@@ -124,7 +128,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         return evaluation.Chunk();
     }
 
-    private static bool IsPast(RangeRequest request, IKeyspaceView view) => request.Revision > 0 && request.Revision < view.Revision;
+    private static bool IsPast(RangeRequest request, long revision) => request.Revision > 0 && request.Revision < revision;
 
     // Even a range with a limit may scan all its keys, to sort or count them.
     private static bool IsShort(TxnRequest request) =>
