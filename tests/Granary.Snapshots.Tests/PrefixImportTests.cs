@@ -58,12 +58,15 @@ public sealed class PrefixImportTests : SnapshotTest
     {
         await using var etcd = await Server.Start(Product.Etcd, Cancellation);
         await using var held = await Server.Start(Product.Granary, Cancellation, "--hold-upgrade");
+        await using var source = await Server.Start(Product.Granary, Cancellation);
         await Put(etcd, "/a/key", "1");
         AssertRefused("--prefix is empty", await Import(etcd, held, ["--prefix", ""]));
         AssertRefused("--mark-compacted is required", await Import(etcd, held, ["--bump-revision=5"]));
         AssertRefused("cannot be increased", await Import(etcd, held, [$"--bump-revision={long.MaxValue}", "--mark-compacted"]));
         AssertRefused("needs cluster version 5", await Import(etcd, held, Bump));
-        AssertRefused("is etcd or an earlier Granary", await Import(held, etcd, Bump));
+        AssertRefused("has no key to copy", await Import(etcd, held, ["--prefix=/b/", .. Bump]));
+        await Put(source, "/a/key", "1");
+        AssertRefused("is etcd or an earlier Granary", await Import(source, etcd, Bump));
         AssertRefused("need --to", await Tool.Granary(Cancellation, "import", "--from", etcd.Endpoint, "--data-dir=x", "--prefix=/a/"));
         Assert.Matches("(?s)also matches keys such as /b-2/key.*has no key that", (await Import(etcd, held, ["--prefix=/b"])).Error);
         var zero = new KeyspaceAdmin.KeyspaceAdminClient(held.Channel).RevisionBumpAsync(new(), cancellationToken: Cancellation);
