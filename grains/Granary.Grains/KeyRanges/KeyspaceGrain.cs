@@ -109,7 +109,8 @@ internal sealed class KeyspaceGrain(
         return replica.State.AppliedIndex;
     }
 
-    public async ValueTask<long> ChangeRanges(ByteString key, bool isSplit, bool isAutomatic, Caller caller, CancellationToken cancellationToken)
+    public async ValueTask<long> ChangeRanges(
+        ByteString key, bool isSplit, bool isAutomatic, Caller caller, CancellationToken cancellationToken)
     {
         forwarded.RejectDuplicate();
         await log.ConfirmLeadership(cancellationToken);
