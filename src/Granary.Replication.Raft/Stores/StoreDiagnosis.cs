@@ -111,7 +111,8 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
 
         if (state.Members.FirstOrDefault(member => observed.ReportOf(member.Id)?.PortErrors.ContainsKey(store.Port) is true) is { } deaf)
         {
-            var remedy = $"free the port, or run `granary store set {store.Name} --port PORT`";
+            var remedy = $"free the port, or run `granary store set {store.Name} --port PORT`. "
+                + "If another member on its machine has the port, restart it with a --store-port-offset of its own";
             return Because(Reason.PortUnbound, $"{state.NameOf(deaf.Id)} cannot listen on its port", remedy);
         }
 
