@@ -11,8 +11,13 @@ internal sealed class Counters : IDisposable
     private readonly ConcurrentDictionary<string, long> _sums = new();
 
     public Counters(InProcessServer server)
+        : this(server.Services)
     {
-        var meters = server.Services.GetRequiredService<IMeterFactory>();
+    }
+
+    public Counters(IServiceProvider services)
+    {
+        var meters = services.GetRequiredService<IMeterFactory>();
         _listener.InstrumentPublished = (instrument, listener) =>
         {
             if (instrument.Meter.Scope == meters && instrument.Meter.Name.StartsWith("Granary.", StringComparison.Ordinal))

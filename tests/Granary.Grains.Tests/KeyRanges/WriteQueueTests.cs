@@ -84,6 +84,21 @@ public sealed class WriteQueueTests
         }
     }
 
+    [Fact]
+    public async Task A_canceled_write_is_dropped_although_its_own_callback_has_not_run()
+    {
+        var queue = new WriteQueue(1, 1 << 20, 1 << 10, NoMetrics.KeyRanges);
+        using var canceling = new CancellationTokenSource();
+        using var write = Write(canceling.Token);
+        queue.Enqueue(write);
+        List<PendingWrite> batch = [];
+
+        // The last callback runs first, as the one that sends the client its error does.
+        canceling.Token.Register(() => queue.TakeBatch(batch));
+        await canceling.CancelAsync();
+        Assert.Empty(batch);
+    }
+
     private static PendingWrite Write(CancellationToken cancellationToken, int bytes = 1) =>
         new(new PutRequest(), Caller.Server, bytes, default, NoMetrics.KeyRanges, cancellationToken);
 }

@@ -140,11 +140,14 @@ public sealed class RequestTimeoutTests : IAsyncLifetime
         var range = Service<StoreGrainFactory>().GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(state.Term, state.Ranges!.IdAt(0)));
         var latch = Service<LatchTable>().Open(Extended);
         await range.Latch(latch, Cancellation);
+        using var counters = new Counters(_server.Services);
         Task<EtcdException?>[] writes = [Call(Put), Call(AcrossRanges)];
         await Until("the txn waits for its ranges", () => Service<LatchTable>().Count == 2);
 
         await AssertTimeOut(writes, outcomeUnknown: true);
 
+        // Orleans delivers the cancellation of the txn's grain call as a message.
+        await Until("both writes are canceled", () => counters["granary.writes.cancelled"] == 2);
         await range.Release(latch);
         await Until("the txn has left its ranges", () => Service<LatchTable>().Count == 1);
         Assert.Null(await Call(Put));

@@ -68,6 +68,12 @@ internal sealed class PendingWrite : IDisposable
     /// <summary>Takes the write into a batch. Returns false if its caller has canceled, in which case it must not be written.</summary>
     public bool TryTake()
     {
+        // Another callback of the token may have sent the client its error before this write's callback runs.
+        if (_cancellationToken.IsCancellationRequested)
+        {
+            Leave();
+        }
+
         if (Interlocked.CompareExchange(ref _state, Taken, Queued) != Queued)
         {
             return false;
