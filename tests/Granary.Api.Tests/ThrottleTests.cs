@@ -94,6 +94,18 @@ public sealed class ThrottleTests
     }
 
     [Fact]
+    public async Task Delayed_calls_proceed_in_groups()
+    {
+        _traffic.Limit(requestsPerSecond: 100, bytesPerSecond: 0);
+        var delayed = Enumerable.Range(0, 107).Select(_ => Admit(Put)).Where(static call => !call.IsCompleted).ToList();
+        _time.Advance(TimeSpan.FromMilliseconds(49));
+        Assert.DoesNotContain(delayed, static call => call.IsCompleted);
+        _time.Advance(TimeSpan.FromMilliseconds(1));
+        await Task.WhenAll(delayed[..4]).WaitAsync(Generous, Cancellation);
+        Assert.False(delayed[^1].IsCompleted);
+    }
+
+    [Fact]
     public async Task Slow_lists_delay_no_read_of_one_key()
     {
         _traffic.Limit(requestsPerSecond: 0, bytesPerSecond: 1_000_000);

@@ -29,6 +29,9 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
     private const long MaxWaitingBytes = 64 << 20;
     private const long BytesPerCall = 8 << 10;
 
+    // Delays end on these ticks, so that delayed writes share a batch. Evenly spaced, each would cost all replicas a round and a flush.
+    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(50);
+
     // The longest time that a timer accepts is 49 days.
     private static readonly TimeSpan MaxStreamDelay = TimeSpan.FromDays(1);
 
@@ -37,6 +40,7 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
     private readonly SemaphoreSlim _lists = new(MaxConcurrentLists);
     private readonly SemaphoreSlim _largeMessages = new(MaxWaitingLargeMessages);
     private readonly TaskCompletionSource _lifted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly long _createdAt = time.GetTimestamp();
     private long _waitingBytes;
 
     public long RequestsPerSecond => requestsPerSecond;
@@ -160,7 +164,7 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
 
         var isInTime = delay <= maxDelay;
         bucket.Return(isInTime ? 0 : amount);
-        await _lifted.Task.WaitAsync(isInTime ? delay : maxDelay, time, cancellationToken)
+        await _lifted.Task.WaitAsync(UntilTickAfter(delay, maxDelay), time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (cancellationToken.IsCancellationRequested)
         {
@@ -170,6 +174,13 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
         }
 
         return isInTime || _lifted.Task.IsCompleted ? true : throw Rejection();
+    }
+
+    private TimeSpan UntilTickAfter(TimeSpan delay, TimeSpan maxDelay)
+    {
+        var elapsed = time.GetElapsedTime(_createdAt);
+        var untilTick = (Math.Ceiling((elapsed + delay) / Tick) * Tick) - elapsed;
+        return untilTick < maxDelay ? untilTick : maxDelay;
     }
 
     private bool CountIf(bool isDelayed)
