@@ -2,7 +2,7 @@ using Google.Protobuf;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>Values with the sizes and the compressibility of recorded pods and leases. docs/benchmarks.md has the recording.</summary>
+/// <summary>Values with the sizes and the compressibility of recorded pods and leases. The README has the recording.</summary>
 internal static class KubernetesObjects
 {
     public const int KeyBytes = 56;
