@@ -77,6 +77,23 @@ public sealed class PrefixImportTests : SnapshotTest
             Assert.True(run.ExitCode != 0 && run.Error.Contains(reason, StringComparison.Ordinal), run.All);
     }
 
+    [Fact]
+    public async Task The_revision_is_not_bumped_while_the_CORRUPT_alarm_is_raised()
+    {
+        await using var granary = await Server.Start(Product.Granary, Cancellation);
+        await SetAlarm(AlarmRequest.Types.AlarmAction.Activate);
+        Assert.Equal(StatusCode.DataLoss, (await Assert.ThrowsAsync<RpcException>(() => BumpTo(1000))).StatusCode);
+
+        await SetAlarm(AlarmRequest.Types.AlarmAction.Deactivate);
+        Assert.Equal(500, (await BumpTo(500)).Header.Revision);
+
+        Task<RevisionBumpResponse> BumpTo(long revision) => new KeyspaceAdmin.KeyspaceAdminClient(granary.Channel)
+            .RevisionBumpAsync(new() { Revision = revision }, cancellationToken: Cancellation).ResponseAsync;
+
+        async Task SetAlarm(AlarmRequest.Types.AlarmAction action) => await new Maintenance.MaintenanceClient(granary.Channel)
+            .AlarmAsync(new() { Action = action, MemberID = 1, Alarm = AlarmType.Corrupt }, cancellationToken: Cancellation);
+    }
+
     private static Task<Tool> Import(Server source, Server target, string[] more) =>
         Tool.Granary(Cancellation, ["import", "--from", source.Endpoint, "--to", target.Endpoint, "--once", .. more]);
 

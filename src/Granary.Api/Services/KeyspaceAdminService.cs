@@ -11,6 +11,7 @@ using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Mvcc.Limits;
+using Granary.Protos;
 using Granary.Protos.Admin;
 using Granary.Replication.Engines;
 using Granary.Storage.Replicas;
@@ -105,6 +106,10 @@ internal sealed class KeyspaceAdminService(
         }
 
         RequireClusterVersion(ClusterVersion.Tenants, "a bump of the revision needs");
+
+        // After the barrier, this member knows every alarm that was raised before the call.
+        await barrier.Pass(call.Deadline);
+        EtcdException.ThrowIf(replica.State.HasAlarm(AlarmType.Corrupt) ? EtcdError.Corrupt : null);
         await writes.WriteRecord(
             caller,
             (leader, caller) => router.Keyspace(leader).BumpRevision(request.Revision, caller, call.Deadline.Token),
