@@ -46,6 +46,30 @@ public sealed partial class LiveImportTests : SnapshotTest
         Assert.Contains($"up to revision {(await All(etcd)).Header.Revision}", run.Error, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(Product.Etcd)]
+    [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task The_import_of_a_quiet_prefix_reports_the_prefix_and_the_current_revision(Product product)
+    {
+        await using var source = await Server.Start(product, Cancellation);
+        await using var target = await Server.Start(Product.Granary, Cancellation);
+        using var import = Tool.StartGranary("import", "--from", source.Endpoint, "--to", target.Endpoint, "--prefix=/a/");
+        await Put(source, "/a/copied", "1");
+        await MustBecomeAlike(source, target);
+        await Put(source, "/a/mirrored", "1");
+        await MustBecomeAlike(source, target);
+        for (var i = 0; i < 100; i++)
+        {
+            await Put(source, "/b/other", "1");
+        }
+
+        Signals.Send(import, Signals.Interrupt);
+        var run = await Tool.End(import, Cancellation);
+        MustSucceed(run);
+        Assert.Matches($"has the prefix \"/a/\" of .* up to revision {(await All(source)).Header.Revision}", run.Error);
+    }
+
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_killed_import_resumes_at_its_position()

@@ -1,6 +1,8 @@
 using Granary.Client;
+using Granary.Mvcc.Keys;
 using Granary.Server.Commands;
 using Grpc.Core;
+using KeyRange = Granary.Mvcc.Keys.KeyRange;
 
 namespace Granary.Server.Import;
 
@@ -31,7 +33,7 @@ internal sealed class LiveImport
         _leases = new TargetLeases(source, target, time);
         _writer = new TargetWriter(target, _leases);
         _copy = new DifferenceCopy(source, target, _writer, _leases, options);
-        _mirror = new ChangeMirror(source, options.Keys, _writer);
+        _mirror = new ChangeMirror(source, options.Keys, _writer, time);
         _time = time;
     }
 
@@ -68,7 +70,9 @@ internal sealed class LiveImport
         }
         catch (Exception exception) when (cancellationToken.IsCancellationRequested && exception is OperationCanceledException or GranaryException)
         {
-            await Console.Error.WriteLineAsync($"granary: the target has all of {_source.Address} up to revision {_mirror.Revision}");
+            await _mirror.SkipUnrelatedRevisions();
+            var part = _options.Keys == KeyRange.All ? "all" : $"the prefix {KeyText.Quoted(_options.Keys.Start)}";
+            await Console.Error.WriteLineAsync($"granary: the target has {part} of {_source.Address} up to revision {_mirror.Revision}");
             return 0;
         }
     }
