@@ -18,6 +18,7 @@ internal sealed partial class StoreMonitor(StoreEnvironment environment, ILogger
 
     private readonly LastSeen _assessed = new();
     private readonly MessageThrottle _failures = new(TimeProvider.System, TimeSpan.FromMinutes(1));
+    private readonly StoreTrustCheck _trust = new(environment, logger);
     private volatile StoreHealth[] _stores = [];
     private Dictionary<ulong, string?> _logged = [];
     private HashSet<string> _warnings = [];
@@ -53,6 +54,7 @@ internal sealed partial class StoreMonitor(StoreEnvironment environment, ILogger
     {
         try
         {
+            _trust.Run(Catalog.State.LiveStores());
             var observed = await Catalog.Survey(port: 0, stopping);
             _stores = [.. StoreHealth.Assess(Catalog.State, observed).Values];
             LogQuotaWarnings(observed);

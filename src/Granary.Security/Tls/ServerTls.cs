@@ -55,20 +55,16 @@ internal sealed partial class ServerTls
     public SslServerAuthenticationOptions ForHandshake(HandshakeAttempt attempt, X509Certificate2Collection? ofStore = null) =>
         attempt.Options ??= CreateOptions(attempt, ofStore);
 
+    /// <summary>Returns the CAs that a handshake would trust now. It is the same object until the files are reloaded.</summary>
+    public X509Certificate2Collection? CurrentAuthorities()
+    {
+        ReloadIfDue();
+        return _current.Files.Authorities;
+    }
+
     private SslServerAuthenticationOptions CreateOptions(HandshakeAttempt attempt, X509Certificate2Collection? ofStore)
     {
-        if (_time.GetElapsedTime(Interlocked.Read(ref _lookedAt)) >= PollInterval && _looking.TryEnter())
-        {
-            try
-            {
-                ReloadIfChanged();
-            }
-            finally
-            {
-                _looking.Exit();
-            }
-        }
-
+        ReloadIfDue();
         var (files, clients) = ofStore is null ? _current : MaterialOf(ofStore);
         var options = new SslServerAuthenticationOptions
         {
@@ -107,6 +103,21 @@ internal sealed partial class ServerTls
             var files = current.Files.Trusting(authorities);
             return new Material(files, new ClientCertificates(new TlsOptions(), files, intermediates: null));
         });
+    }
+
+    private void ReloadIfDue()
+    {
+        if (_time.GetElapsedTime(Interlocked.Read(ref _lookedAt)) >= PollInterval && _looking.TryEnter())
+        {
+            try
+            {
+                ReloadIfChanged();
+            }
+            finally
+            {
+                _looking.Exit();
+            }
+        }
     }
 
     private void ReloadIfChanged()

@@ -53,16 +53,26 @@ internal static class StoreAuthorities
     /// <exception cref="FormatException">One is a CA of the server, or is above or below one.</exception>
     public static void CheckIndependent(X509Certificate2Collection authorities, X509Certificate2Collection ofServer)
     {
+        if (FindOverlap(authorities, ofServer) is { } overlap)
+        {
+            throw new FormatException($"{overlap}: give the store a root CA of its own");
+        }
+    }
+
+    /// <summary>Describes a CA that is one of the server's, or is above or below one. Returns null if there is none.</summary>
+    public static string? FindOverlap(X509Certificate2Collection authorities, X509Certificate2Collection ofServer)
+    {
         X509Certificate2Collection all = [.. authorities, .. ofServer];
         foreach (var own in authorities)
         {
             if (ofServer.FirstOrDefault(other => DescendsFrom(own, other, all) || DescendsFrom(other, own, all)) is { } related)
             {
-                throw new FormatException(
-                    $"{own.Subject} is in one chain with {related.Subject} of the server's --trusted-ca-file, so the same clients "
-                    + "could open both this store and others: give the store a root CA of its own");
+                return $"{own.Subject} is in one chain with {related.Subject} of the server's --trusted-ca-file, so the same clients "
+                    + "could open both this store and others";
             }
         }
+
+        return null;
     }
 
     // Compares keys and signatures, because the CAs of different tenants often have the same name.

@@ -165,6 +165,22 @@ public sealed class StoreTrustTests : StoreTest
         }
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_member_warns_when_its_own_file_gains_the_CA_of_a_store()
+    {
+        await StartWithTls(members: 1);
+        var ofB = NewAuthority("b");
+        await Declare("a", "--trusted-ca-file", NewAuthority("a").CertificateFile);
+        await Declare("b", "--trusted-ca-file", ofB.CertificateFile);
+        Assert.DoesNotContain("in one chain", Members[0].Log);
+
+        await File.AppendAllTextAsync(_server.CertificateFile, $"\n{await TextOf(ofB)}", Cancellation);
+        await Logs(Members[0], "store b: its CA CN=ca is in one chain with CN=ca of the server's --trusted-ca-file");
+        Assert.Contains("Remove that CA from this member's file", Members[0].Log);
+        Assert.DoesNotContain("store a: its CA", Members[0].Log);
+    }
+
     private static Task<string> TextOf(Authority authority) => File.ReadAllTextAsync(authority.CertificateFile, Cancellation);
 
     // All have the same name, so that a client offers its certificate to every store.
