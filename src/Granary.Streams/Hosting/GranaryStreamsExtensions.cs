@@ -1,4 +1,3 @@
-using Granary.Grains.Serialization;
 using Granary.Storage.Replicas;
 using Granary.Streams.Delivery;
 using Granary.Streams.Hosting;
@@ -35,26 +34,21 @@ public static class GranaryStreamsExtensions
         AddMemoryStorage(silo, "PubSubStore");
         AddSiloStream(silo);
         silo.Services.AddSingleton<WatchSubscriber>().AddSingleton<WatchStreamMetrics>().AddSingleton<WatchDemand>();
-        AddKeyStreams(silo.Services).AddSingleton<CommitFanOut>().AddSingleton<ImplicitBindings>().AddSingleton<SubscriptionMetrics>();
+        silo.Services.AddClientSubscriber().AddSingleton<KeyStreamProvider, SiloKeyStreamProvider>();
+        silo.Services.AddSingleton<CommitFanOut>().AddSingleton<ImplicitBindings>().AddSingleton<SubscriptionMetrics>();
         silo.Services.AddSingleton<IConfigurationValidator, ImplicitSubscriptionCheck>();
         silo.Services.AddKeyedSingleton<IStreamProvider, SiloStreamProvider>(CommitStream.ProviderName);
         silo.Services.AddKeyedSingleton<IStreamProvider>(
             CommitStream.WatchProviderName,
             static (services, _) => services.GetRequiredKeyedService<IStreamProvider>(CommitStream.ProviderName));
+        silo.Services.PostConfigure<OrleansJsonSerializerOptions>(static json => StoredTypeNames.AddTo(json.JsonSerializerSettings));
         return silo;
     }
 
     /// <summary>
     /// Lets an Orleans client of a Granary cluster subscribe to keys and prefixes. Its subscriptions are not stored, and end with it.
     /// </summary>
-    public static IClientBuilder AddGranaryStreams(this IClientBuilder client)
-    {
-        ArgumentNullException.ThrowIfNull(client);
-        ProtobufCodec.AddTo(client.Services);
-        AddKeyStreams(client.Services).AddKeyedSingleton<IStreamProvider>(
-            CommitStream.ProviderName, static (services, _) => services.GetRequiredService<KeyStreamProvider>());
-        return client;
-    }
+    public static IClientBuilder AddGranaryStreams(this IClientBuilder client) => GranaryStreamsClientExtensions.AddGranaryStreams(client);
 
     /// <summary>
     /// Lets the grains of an embedded server subscribe to keys and prefixes, explicitly and implicitly. The subscriptions and their
@@ -92,11 +86,6 @@ public static class GranaryStreamsExtensions
         name,
         static (OptionsBuilder<MemoryGrainStorageOptions> store) => store.Configure<Serializer>(
             static (options, serializer) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(serializer)));
-
-    private static IServiceCollection AddKeyStreams(IServiceCollection services) => services
-        .AddSingleton<KeyStreamProvider>()
-        .AddSingleton<ClientSubscriber>()
-        .AddHostedService(static provider => provider.GetRequiredService<ClientSubscriber>());
 
     private static CommitQueueAdapter CreateQueueAdapter(IServiceProvider services, string name)
     {

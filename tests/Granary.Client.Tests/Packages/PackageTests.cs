@@ -105,14 +105,18 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         }
     }
 
-    [Fact]
-    public async Task An_Orleans_client_subscribes_without_the_libraries_of_RocksDB()
+    [Theory]
+    [InlineData("Granary.Streams.Client", false)]
+    [InlineData("Granary.Streams", true)]
+    public async Task An_Orleans_client_subscribes_without_the_libraries_of_RocksDB(string package, bool restoresRocksDb)
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Granary.Streams", "Microsoft.Orleans.Client");
-        project.Write("example.cs", new ManualPage("dotnet/streams.md").CodeUnder("Orleans clients"));
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", package, "Microsoft.Orleans.Client");
+        project.Write("example.cs", ProgramsIn("src/Granary.Streams.Client/README.md").First());
         var gateway = $"127.0.0.1:{LoopbackPorts.Take()}";
         project.Edit("127.0.0.1:30000", gateway);
         var program = await project.Build();
+        var restored = await File.ReadAllTextAsync(Path.Combine(project.Folder, "obj", "project.assets.json"), Cancellation);
+        Assert.Equal(restoresRocksDb, restored.Contains("\"RocksDB/", StringComparison.OrdinalIgnoreCase));
         Assert.Empty(Directory.GetFiles(Path.GetDirectoryName(program)!, "*rocksdb*", SearchOption.AllDirectories));
 
         await using var server = await Server.Start(Product.Granary, Cancellation, $"--listen-orleans-url=http://{gateway}");

@@ -21,7 +21,8 @@ public sealed class DependencyTests
         ["Replication.Raft"] = ["Replication"],
         ["Snapshots"] = ["Storage"],
         ["Backup"] = ["Replication", "Snapshots"],
-        ["Streams"] = ["Grains.Abstractions", "Replication"],
+        ["Streams.Client"] = ["Grains.Abstractions"],
+        ["Streams"] = ["Streams.Client", "Replication"],
         ["Grains.Abstractions"] = ["Mvcc"],
         ["Grains"] = ["Grains.Abstractions", "Replication", "Streams"],
         ["Api"] = ["Grains", "Backup"],
@@ -71,7 +72,8 @@ public sealed class DependencyTests
     [InlineData("Spectre.Console", "granary")]
     [InlineData(
         "Orleans", "Granary.Api", "Granary.Console", "Granary.Gateway", "Granary.Grains", "Granary.Grains.Abstractions", "Granary.Hosting", "Granary.Orleans.Client",
-        "Granary.Replication.Postgres", "Granary.Replication.Raft", "Granary.Streams", "Granary.Testing", "granary")]
+        "Granary.Replication.Postgres", "Granary.Replication.Raft", "Granary.Streams", "Granary.Streams.Client",
+        "Granary.Testing", "granary")]
     public void A_library_is_used_only_by_its_layers(string library, params string[] layers)
     {
         var users = Directory.GetFiles(AppContext.BaseDirectory, "*.dll").Select(Path.GetFileNameWithoutExtension)

@@ -43,6 +43,23 @@ public sealed partial class ServerProcessTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.GitHistory)]
+    public async Task A_client_subscribes_at_a_server_of_the_last_release()
+    {
+        var gateway = NewGateway();
+        await using var server = TestSupport.Server.NotStarted(Product.Granary, $"--listen-orleans-url=http://{gateway}");
+        server.Program = await Releases.Program(Releases.Last, Cancellation);
+        await server.StartAgain(Cancellation);
+        await using var store = new GranaryClient(server.Address);
+        await using var client = await Connect([gateway], "granary");
+        var recorder = new Recorder();
+        await StreamOf(client).SubscribeAsync(recorder);
+        await Write(store, 3);
+        await recorder.Receives(_written);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Subscribers_get_every_event_in_order_when_the_leader_and_then_all_members_are_killed()
     {
         await using var group = new RaftGroup(Product.Granary) { Program = EntryPoint.Program };

@@ -1,3 +1,4 @@
+using Granary.Client.Connections;
 using Granary.Streams.Reading;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
@@ -6,8 +7,10 @@ namespace Granary.Streams.Subscribers;
 
 /// <summary>Reads a stream by long polling and passes it to a client's handler. It survives the loss of every silo.</summary>
 internal sealed class ClientSubscription(
-    StreamId stream, CommitHandler handler, IGrainFactory grains, StreamRetries retries, ILogger logger) : IDisposable
+    StreamId stream, CommitHandler handler, IGrainFactory grains, ClientFailureLog failures, ILogger logger) : IDisposable
 {
+    private static readonly RetryBackoff Delays = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(5));
+
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
@@ -32,6 +35,7 @@ internal sealed class ClientSubscription(
     {
         await previous;
         StreamBatch? batch = null;
+        var delay = TimeSpan.Zero;
         for (var attempts = 1; !cancellationToken.IsCancellationRequested; attempts++)
         {
             try
@@ -41,6 +45,11 @@ internal sealed class ClientSubscription(
                 from = batch.Next;
                 batch = null;
                 attempts = 0;
+                delay = TimeSpan.Zero;
+            }
+            catch (Exception) when (cancellationToken.IsCancellationRequested)
+            {
+                break;
             }
             catch (Exception exception)
             {
@@ -48,14 +57,16 @@ internal sealed class ClientSubscription(
                 {
                     batch = ToRetry(batch);
                 }
-                else if (!cancellationToken.IsCancellationRequested)
+                else
                 {
                     // Orleans chooses the gateway by the grain's key.
                     Close(reader).Ignore();
                     reader = grains.GetGrain<IStreamReaderGrain>(Guid.NewGuid());
                 }
 
-                await retries.Wait(exception, attempts, stream, "this client", cancellationToken);
+                failures.Report(exception, stream, attempts);
+                delay = Delays.Next(delay);
+                await Task.Delay(delay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
 

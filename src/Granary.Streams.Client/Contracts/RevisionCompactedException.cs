@@ -13,6 +13,7 @@ namespace Granary.Streams;
 [GenerateSerializer, Alias("Granary.RevisionCompactedException")]
 public sealed class RevisionCompactedException : DataNotAvailableException
 {
+    /// <summary>Creates the exception for the gap between two revisions.</summary>
     public RevisionCompactedException(long requestedRevision, long compactedRevision)
         : base($"The subscription needs revision {requestedRevision}, but the store is compacted to revision {compactedRevision}. "
             + "Events in between may be lost: read the keys again.") =>

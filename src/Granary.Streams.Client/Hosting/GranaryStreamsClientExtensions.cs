@@ -1,0 +1,28 @@
+using Granary.Grains.Serialization;
+using Granary.Streams.Subscribers;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Hosting;
+using Orleans.Streams;
+
+namespace Granary.Streams;
+
+/// <summary>Adds the commit streams to an Orleans client.</summary>
+public static class GranaryStreamsClientExtensions
+{
+    /// <summary>
+    /// Lets an Orleans client of a Granary cluster subscribe to keys and prefixes. Its subscriptions are not stored, and end with it.
+    /// </summary>
+    /// <remarks>The package Granary.Streams has the same method. This one is generic, so that a call is never ambiguous.</remarks>
+    public static IClientBuilder AddGranaryStreams<TBuilder>(this TBuilder client)
+        where TBuilder : class, IClientBuilder
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        ProtobufCodec.AddTo(client.Services);
+        client.Services.AddClientSubscriber().AddSingleton<KeyStreamProvider>().AddKeyedSingleton<IStreamProvider>(
+            CommitStream.ProviderName, static (services, _) => services.GetRequiredService<KeyStreamProvider>());
+        return client;
+    }
+
+    internal static IServiceCollection AddClientSubscriber(this IServiceCollection services) =>
+        services.AddSingleton<ClientSubscriber>().AddHostedService(static provider => provider.GetRequiredService<ClientSubscriber>());
+}

@@ -1,0 +1,59 @@
+using System.Text;
+using Granary.Streams.Reading;
+using Granary.Streams.Subscribers;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Serialization;
+using Orleans.Storage;
+using Orleans.Streams;
+
+namespace Granary.Streams.Tests;
+
+/// <summary>Released programs and silos expect the types of Granary.Streams.Client in Granary.Streams.</summary>
+public sealed class ClientAssemblyTests : SiloTest
+{
+    private const string ClientAssembly = "Granary.Streams.Client";
+
+    private IServiceProvider Services => Cluster.Silos[0].ServiceProvider;
+
+    [Fact]
+    public void The_public_types_and_their_generated_codecs_are_forwarded()
+    {
+        var forwarded = typeof(GranaryStreamsExtensions).Assembly.GetForwardedTypes();
+        Assert.Equal([typeof(GranaryStreamsClientExtensions)], typeof(Commit).Assembly.GetExportedTypes().Except(forwarded));
+    }
+
+    [Fact]
+    public async Task Grain_state_in_JSON_names_the_released_assembly()
+    {
+        await Start();
+        var serializer = Services.GetRequiredService<IGrainStorageSerializer>();
+        foreach (var state in States())
+        {
+            var stored = serializer.Serialize(state);
+            Assert.Contains(", Granary.Streams", stored.ToString(), StringComparison.Ordinal);
+            Assert.DoesNotContain(ClientAssembly, stored.ToString(), StringComparison.Ordinal);
+            Assert.Equal(state, serializer.Deserialize<object>(stored));
+        }
+    }
+
+    [Fact]
+    public async Task No_message_names_the_assembly()
+    {
+        await Start();
+        var serializer = Services.GetRequiredService<Serializer>();
+        var commit = new Commit(2, [], null, new List<CommitRange> { new(Bytes("a"), Bytes("b")) });
+        var batch = new StreamBatch(new ItemPosition(2), [new StreamItem(2, new ItemPosition(3), commit)]);
+        foreach (var message in States().Concat([batch, batch.Items, new RevisionCompactedException(1, 2)]))
+        {
+            var sent = Encoding.Latin1.GetString(serializer.SerializeToArray(message));
+            Assert.DoesNotContain(ClientAssembly, sent, StringComparison.Ordinal);
+        }
+    }
+
+    private object[] States()
+    {
+        var stream = new KeyStream(Services.GetRequiredService<KeyStreamProvider>(), CommitStream.OfPrefix("a/"));
+        var handle = new KeyStreamHandle(stream, Guid.NewGuid(), "grain");
+        return [handle, new RevisionToken(7), new List<StreamSubscriptionHandle<Commit>> { handle }, new RevisionToken[] { new(7) }];
+    }
+}
