@@ -69,6 +69,9 @@ internal static class Listeners
     {
         sockets.CreateBoundListenSocket = Bind;
         sockets.MaxReadBufferSize = ReadAtOnce;
+
+        // An idle connection then holds 4 KiB. Otherwise each 4 KiB of a request costs two system calls instead of one.
+        sockets.WaitForDataBeforeAllocatingBuffer = false;
     }
 
     /// <summary>
@@ -158,6 +161,7 @@ internal static class Listeners
             listen.Use(next => connection => traffic.Serve(connection, next));
         }
 
+        listen.Use(static next => connection => BulkWriter.Serve(connection, next));
         var router = listen.ApplicationServices.GetService<IConnectionRouter>();
         if (feature.IsSecure)
         {

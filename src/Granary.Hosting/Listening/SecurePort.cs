@@ -40,7 +40,9 @@ internal static class SecurePort
                 connection.Features.Set(new CertificateUser(DistinguishedNames.CommonName(certificate)));
             }
 
-            return next(connection);
+            // From here on, a flush follows the records of each write.
+            connection.Features.GetRequiredFeature<BulkWriter>().DefersWrites = true;
+            return BulkWriter.Serve(connection, next);
         });
     }
 

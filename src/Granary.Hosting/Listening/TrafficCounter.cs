@@ -23,7 +23,7 @@ internal sealed class TrafficCounter
     {
         var transport = connection.Transport;
         var input = new CountedReader(transport.Input, this, onReceived);
-        connection.Transport = new CountedTransport(input, new CountedWriter(transport.Output, this));
+        connection.Transport = new DuplexPipe(input, new CountedWriter(transport.Output, this));
         try
         {
             await next(connection);
@@ -33,8 +33,6 @@ internal sealed class TrafficCounter
             connection.Transport = transport;
         }
     }
-
-    private sealed record CountedTransport(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 
     private sealed class CountedReader(PipeReader inner, TrafficCounter traffic, Action? onReceived) : PipeReader
     {
@@ -88,14 +86,8 @@ internal sealed class TrafficCounter
 
     private sealed class CountedWriter(PipeWriter inner, TrafficCounter traffic) : PipeWriter
     {
-        private const int BulkBytes = 8 << 10;
-        private const int BulkBlockBytes = 32 << 10;
-
         // The shared counter is updated once per flush, because a response is written in many chunks.
         private long _written;
-
-        // The space that is left in the current block.
-        private int _free;
 
         public override bool CanGetUnflushedBytes => inner.CanGetUnflushedBytes;
 
@@ -104,7 +96,6 @@ internal sealed class TrafficCounter
         public override void Advance(int bytes)
         {
             _written += bytes;
-            _free -= bytes;
             inner.Advance(bytes);
         }
 
@@ -122,15 +113,9 @@ internal sealed class TrafficCounter
             return inner.FlushAsync(cancellationToken);
         }
 
-        public override Memory<byte> GetMemory(int sizeHint = 0)
-        {
-            // A bulk transfer gets larger blocks than Kestrel's 4 KiB, each of which costs a lock, a pool operation and a socket buffer.
-            var block = inner.GetMemory(_written >= BulkBytes && _free == 0 ? Math.Max(sizeHint, BulkBlockBytes) : sizeHint);
-            _free = block.Length;
-            return block;
-        }
+        public override Memory<byte> GetMemory(int sizeHint = 0) => inner.GetMemory(sizeHint);
 
-        public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
+        public override Span<byte> GetSpan(int sizeHint = 0) => inner.GetSpan(sizeHint);
 
         private void Count()
         {

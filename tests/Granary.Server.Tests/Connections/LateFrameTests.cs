@@ -69,7 +69,7 @@ public sealed class LateFrameTests
         for (var size = 1; size <= sent.Length; size++)
         {
             var pipe = new Pipe();
-            var input = new LateFrameTransport(new Duplex(pipe.Reader, pipe.Writer), new LateFrames()).Input;
+            var input = new LateFrameTransport(new DuplexPipe(pipe.Reader, pipe.Writer), new LateFrames()).Input;
             List<byte> seen = [];
             foreach (var part in sent.Chunk(size))
             {
@@ -89,6 +89,4 @@ public sealed class LateFrameTests
     private static byte[] Call(int stream) => Frame(Headers, EndHeaders, stream, CallHeaders("/etcdserverpb.Maintenance/Status"));
 
     private static byte[] Reset(int stream) => Frame(ResetStream, 0, stream, [0, 0, 0, 8]);
-
-    private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }

@@ -23,7 +23,7 @@ internal sealed class RelayedConnection : ConnectionContext
     private RelayedConnection(ulong relay, RelayedClient client)
     {
         Relay = relay;
-        Transport = new Duplex(_requests.Reader, _responses.Writer);
+        Transport = new DuplexPipe(_requests.Reader, _responses.Writer);
         RemoteEndPoint = IPEndPoint.TryParse(client.Address, out var address) ? address : null;
         ConnectionClosed = _closed.Token;
         Features.Set(client);
@@ -66,11 +66,9 @@ internal sealed class RelayedConnection : ConnectionContext
     private async Task Pump(IDuplexPipe peer, CancellationToken cancellationToken)
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closed.Token);
-        await ByteRelay.Run(peer, new Duplex(_responses.Reader, _requests.Writer), ended.Token);
+        await ByteRelay.Run(peer, new DuplexPipe(_responses.Reader, _requests.Writer), ended.Token);
         await _requests.Writer.CompleteAsync();
         await _responses.Reader.CompleteAsync();
         await _closed.CancelAsync();
     }
-
-    private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }
