@@ -24,14 +24,16 @@ internal sealed class RaftRecordLog(
     private const int EntryBytes = 2 << 20;
     private const int MaxLengthBytes = 5;
 
-    private readonly ByteWriter _record = new();
+    // The records of the next entry, and where each one is.
     private readonly ByteWriter _group = new();
+    private readonly List<Range> _records = [];
+    private int _recordStart;
+
     private readonly List<byte[]> _payloads = [];
 
     // The last entry and the size of each flush that is not published yet.
     private readonly Queue<(Task<RaftIndex> Last, long Bytes)> _unpublished = new();
     private RecordIndex _lastRecord = lastRecord;
-    private RecordIndex _lastSealed = lastRecord;
     private bool _hasFlushed;
     private volatile bool _hasFailed;
 
@@ -64,18 +66,18 @@ internal sealed class RaftRecordLog(
         }
 
         _freeBytes = free - maxBytes;
-        if (_group.Written.Length + (long)maxBytes > EntryBytes)
+        if (_group.Written.Length + (_records.Count * MaxLengthBytes) + (long)maxBytes > EntryBytes)
         {
             Seal();
         }
 
-        _record.Clear();
-        return _record;
+        _recordStart = _group.Written.Length;
+        return _group;
     }
 
     public long EndRecord()
     {
-        _group.LengthAndBytes(_record.Written);
+        _records.Add(_recordStart.._group.Written.Length);
         _lastRecord++;
         return _lastRecord.Value;
     }
@@ -151,11 +153,12 @@ internal sealed class RaftRecordLog(
 
     private void Seal()
     {
-        if (_lastRecord > _lastSealed)
+        if (_records.Count > 0)
         {
-            _payloads.Add(EntryPayload.OfGroup(_lastSealed + 1, _lastRecord, _group.Written));
-            _lastSealed = _lastRecord;
-            _group.Clear();
+            _payloads.Add(EntryPayload.OfGroup(_lastRecord - _records.Count + 1, _group.Written, _records));
         }
+
+        _records.Clear();
+        _group.Clear();
     }
 }

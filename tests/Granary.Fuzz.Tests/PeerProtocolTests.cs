@@ -40,7 +40,7 @@ public sealed class PeerProtocolTests : IDisposable
         var summary = new LogSummary { Cluster = state }.ToByteString();
         PeerRequest[] valid =
         [
-            Append(EntryKind.Data, EntryPayload.OfGroup(1, 2, [1, 9, 2, 9, 9])),
+            Append(EntryKind.Data, EntryPayload.OfGroup(1, [9, 9, 9], [0..1, 1..3])),
             Append(EntryKind.Data, EntryPayload.OfState(state)),
             Append(EntryKind.Voters, ids.Encode()),
             new() { Term = 2, Base = new() { Last = new() { Index = 9, Term = 2 }, Voters = { ids.Ids }, Summary = summary } },

@@ -48,7 +48,8 @@ public sealed class PipelineTests
         var term = leader.Term!;
         leader.Log.Dispose();
 
-        var failure = await Assert.ThrowsAsync<EtcdException>(() => term.ProposePipelined([EntryPayload.OfGroup(9, 9, [])], Cancellation));
+        var payload = EntryPayload.OfGroup(9, [], [0..0]);
+        var failure = await Assert.ThrowsAsync<EtcdException>(() => term.ProposePipelined([payload], Cancellation));
         Assert.Equal(EtcdError.LeaderChanged, failure.Error);
     }
 

@@ -4,6 +4,7 @@ using Google.Protobuf.Reflection;
 using Granary.Api.Services;
 using Granary.Gateway;
 using Granary.Protos;
+using Granary.Storage.Binary;
 
 namespace Granary.Hosting.GrpcTransport;
 
@@ -120,19 +121,7 @@ internal static class PacedMessages
     private static void WritePrefix(PacedWriter target, FieldDescriptor field, int length)
     {
         var prefix = target.GetSpan(MaxPrefixBytes);
-        var tagBytes = WriteVarint(prefix, WireFormat.MakeTag(field.FieldNumber, WireFormat.WireType.LengthDelimited));
-        target.Advance(tagBytes + WriteVarint(prefix[tagBytes..], (uint)length));
-    }
-
-    private static int WriteVarint(Span<byte> target, uint value)
-    {
-        var count = 0;
-        for (; value >= 0x80; value >>= 7)
-        {
-            target[count++] = (byte)(value | 0x80);
-        }
-
-        target[count] = (byte)value;
-        return count + 1;
+        var tagBytes = ByteWriter.WriteVarint(prefix, WireFormat.MakeTag(field.FieldNumber, WireFormat.WireType.LengthDelimited));
+        target.Advance(tagBytes + ByteWriter.WriteVarint(prefix[tagBytes..], length));
     }
 }

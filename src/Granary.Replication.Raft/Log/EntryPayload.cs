@@ -14,13 +14,31 @@ internal static class EntryPayload
     private const byte GroupType = 1;
     private const byte StateType = 2;
 
-    public static byte[] OfGroup(RecordIndex first, RecordIndex last, ReadOnlySpan<byte> records)
+    /// <param name="first">The index of the first record.</param>
+    /// <param name="bytes">The records, without their lengths.</param>
+    /// <param name="records">Where each record is in those bytes.</param>
+    public static byte[] OfGroup(RecordIndex first, ReadOnlySpan<byte> bytes, List<Range> records)
     {
-        var payload = GC.AllocateUninitializedArray<byte>(GroupHeaderBytes + records.Length);
+        var size = GroupHeaderBytes;
+        foreach (var record in records)
+        {
+            var length = bytes[record].Length;
+            size += CodedOutputStream.ComputeLengthSize(length) + length;
+        }
+
+        var payload = GC.AllocateUninitializedArray<byte>(size);
         payload[0] = GroupType;
         BinaryPrimitives.WriteInt64BigEndian(payload.AsSpan(1), first.Value);
-        BinaryPrimitives.WriteInt64BigEndian(payload.AsSpan(1 + sizeof(long)), last.Value);
-        records.CopyTo(payload.AsSpan(GroupHeaderBytes));
+        BinaryPrimitives.WriteInt64BigEndian(payload.AsSpan(1 + sizeof(long)), first.Value + records.Count - 1);
+        var rest = payload.AsSpan(GroupHeaderBytes);
+        foreach (var range in records)
+        {
+            var record = bytes[range];
+            rest = rest[ByteWriter.WriteVarint(rest, record.Length)..];
+            record.CopyTo(rest);
+            rest = rest[record.Length..];
+        }
+
         return payload;
     }
 

@@ -31,10 +31,12 @@ public sealed class ByteWriter : IBufferWriter<byte>
     public void Int64BigEndian(long value) => BinaryPrimitives.WriteInt64BigEndian(Take(8), value);
 
     /// <summary>Seven bits a byte, the low ones first; 1 to 10 bytes.</summary>
-    public void Varint(long value)
+    public void Varint(long value) => Advance(WriteVarint(GetSpan(10), value));
+
+    /// <summary>Writes a <see cref="Varint"/> to other memory, and returns its length.</summary>
+    public static int WriteVarint(Span<byte> target, long value)
     {
         var rest = (ulong)value;
-        var target = GetSpan(10);
         var length = 0;
         while (rest >= 0x80)
         {
@@ -43,7 +45,7 @@ public sealed class ByteWriter : IBufferWriter<byte>
         }
 
         target[length++] = (byte)rest;
-        _length += length;
+        return length;
     }
 
     public void LengthAndBytes(ReadOnlySpan<byte> value)

@@ -121,7 +121,7 @@ internal sealed class SimulatedCluster : IAsyncDisposable
         }
 
         var record = Interlocked.Increment(ref _proposals);
-        var payload = EntryPayload.OfGroup(new RecordIndex(record), new RecordIndex(record), []);
+        var payload = EntryPayload.OfGroup(new RecordIndex(record), [], [0..0]);
         try
         {
             var index = await (IsPipelined && record % 16 != 0

@@ -179,16 +179,5 @@ internal readonly ref struct KeyValueWire
         return WriteVarint(target[1..], value);
     }
 
-    private static Span<byte> WriteVarint(Span<byte> target, long value)
-    {
-        var length = 0;
-        var rest = (ulong)value;
-        for (; rest >= 0x80; rest >>= 7)
-        {
-            target[length++] = (byte)(rest | 0x80);
-        }
-
-        target[length++] = (byte)rest;
-        return target[length..];
-    }
+    private static Span<byte> WriteVarint(Span<byte> target, long value) => target[ByteWriter.WriteVarint(target, value)..];
 }
