@@ -55,6 +55,31 @@ public sealed class LookupCostTests
         Assert.InRange(perLookup, 1, 64 << 10);
     }
 
+    [Fact]
+    public void A_lookup_in_history_reads_no_block_of_a_file_that_lacks_its_key()
+    {
+        const int Versions = 2000;
+        using var place = new StorePlace(onDisk: true);
+        using var store = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
+        using var batch = store.CreateBatch();
+        for (var i = 0; i < Versions; i++)
+        {
+            batch.Put(Family.History, Key(2 * i), NumberedValues.Value(i, 1000));
+        }
+
+        store.Write(batch);
+        store.Flush();
+        using var snapshot = store.Snapshot();
+        var before = BytesRead();
+        for (var i = 0; i < Versions; i++)
+        {
+            Assert.Null(snapshot.Read(Family.History, Key((2 * i) + 1), 0, static (_, _) => string.Empty));
+        }
+
+        // The filter has false positives.
+        Assert.InRange((BytesRead() - before) / Versions, 0, 250);
+    }
+
     private static byte[] Key(int number) => Encoding.ASCII.GetBytes(number.ToString("D9", CultureInfo.InvariantCulture));
 
     // A lookup reads on its caller's thread.

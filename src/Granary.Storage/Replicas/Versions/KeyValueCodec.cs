@@ -34,7 +34,10 @@ internal static class KeyValueCodec
         reader.Varint();
         if (withValue && !reader.IsAtEnd)
         {
-            keyValue.Value = ByteString.CopyFrom(reader.Rest);
+            // Clearing a large array first would take as long as the copy.
+            var value = GC.AllocateUninitializedArray<byte>(reader.Rest.Length);
+            reader.Rest.CopyTo(value);
+            keyValue.Value = UnsafeByteOperations.UnsafeWrap(value);
         }
 
         return keyValue;

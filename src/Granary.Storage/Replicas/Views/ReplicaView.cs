@@ -365,11 +365,10 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     private KeyValue ReadPut(in StoredEvent change)
     {
         // After a large version or none, a new version chain starts. If this version is large too, it is alone in its history entry.
+        // History comes first, because its filters make a miss cheap, whereas an uncached current version would be read whole.
         var (key, revision) = (change.ChangedKey, change.Revision);
-        return FindNewestAt(key, revision)
-            ?? (change.HasPrevious ? null : PastVersions.ReadInHistory(_snapshot, key, oldest: revision, revision))
-            ?? PastVersions.ReadPutAt(_snapshot, key, revision)
-            ?? throw Missing(revision);
+        var inHistory = change.HasPrevious ? null : PastVersions.ReadInHistory(_snapshot, key, oldest: revision, revision);
+        return inHistory ?? FindPutAt(key, revision) ?? throw Missing(revision);
     }
 
     /// <summary>The superseded version that is stored with an event, or in the history entry that it names; otherwise null.</summary>

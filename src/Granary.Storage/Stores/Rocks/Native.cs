@@ -385,6 +385,15 @@ internal static unsafe partial class Native
     public static partial void rocksdb_options_set_blob_file_size(nint options, ulong bytes);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_blob_cache(nint options, nint cache);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_memtable_whole_key_filtering(nint options, byte isEnabled);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_memtable_prefix_bloom_size_ratio(nint options, double ratio);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_options_set_max_compaction_bytes(nint options, ulong bytes);
 
     [LibraryImport(Library)]

@@ -32,6 +32,9 @@ internal sealed unsafe class RocksSetup : IDisposable
     // The number of level 0 files that triggers a RocksDB compaction of history. It is twice the default, because history is rarely read.
     private const int HistoryFilesOnTop = 8;
 
+    // The size of a memtable's filter, as a part of the memtable's: eight bits for each version of 1 KiB.
+    private const double MemtableFilterRatio = 0.001;
+
     // Files are synced in chunks of this size while they are written. One large sync at the end would stall the commit log's flushes.
     private const ulong SyncBytes = 1 << 20;
 
@@ -135,6 +138,11 @@ internal sealed unsafe class RocksSetup : IDisposable
         if (family is Family.History)
         {
             Native.rocksdb_options_set_level0_file_num_compaction_trigger(options, HistoryFilesOnTop);
+
+            // A watcher that catches up looks up each large version twice: for its own event, and as the previous version of the next.
+            Native.rocksdb_options_set_memtable_whole_key_filtering(options, 1);
+            Native.rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MemtableFilterRatio);
+            Native.rocksdb_options_set_blob_cache(options, _memory.Blocks);
         }
 
         if (BlobFiles.Families.Contains(family))
@@ -177,7 +185,7 @@ internal sealed unsafe class RocksSetup : IDisposable
         // again.
         Native.rocksdb_block_based_options_set_index_type(table, IndexInPartitions);
         Native.rocksdb_block_based_options_set_metadata_block_size(table, PartitionBytes);
-        if (family is Family.Latest)
+        if (family is Family.Latest or Family.History)
         {
             Native.rocksdb_block_based_options_set_filter_policy(table, Native.rocksdb_filterpolicy_create_bloom_full(10));
             Native.rocksdb_block_based_options_set_partition_filters(table, 1);
