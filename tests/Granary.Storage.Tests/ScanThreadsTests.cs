@@ -43,7 +43,7 @@ public sealed class ScanThreadsTests
     {
         var time = new FakeTimeProvider();
         var backlog = 0;
-        var quantum = new ScanQuantum(time, () => backlog);
+        var quantum = new ScanQuantum(time, () => backlog, occupyAllCpus: static () => true);
         quantum.Start();
         Assert.False(YieldsAfter(0.3));
         Assert.True(YieldsAfter(0.3));
@@ -60,6 +60,16 @@ public sealed class ScanThreadsTests
             time.Advance(TimeSpan.FromMilliseconds(milliseconds));
             return quantum.YieldIfOver();
         }
+    }
+
+    [Fact]
+    public void A_scan_does_not_yield_while_scans_leave_a_CPU_free()
+    {
+        var time = new FakeTimeProvider();
+        var quantum = new ScanQuantum(time, backlog: static () => 0, occupyAllCpus: static () => false);
+        quantum.Start();
+        time.Advance(TimeSpan.FromSeconds(1));
+        Assert.False(quantum.YieldIfOver());
     }
 
     [Fact]

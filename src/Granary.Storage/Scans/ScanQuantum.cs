@@ -1,12 +1,14 @@
 namespace Granary.Storage.Scans;
 
-/// <summary>Makes a thread that runs long scans yield its CPU after each 0.4 ms, unless requests saturate the server.</summary>
+/// <summary>Makes a thread that runs long scans yield its CPU after each 0.4 ms, while such scans occupy all CPUs.</summary>
 /// <remarks>
 /// A write wakes several threads in turn. While scans occupy all CPUs, each of them would wait for the scheduler's next tick, which comes
-/// every 4 ms on many kernels. But a yield forfeits the rest of a time slice, so a busy thread pool would starve scans that yield.
+/// every 4 ms on many kernels. But a yield forfeits the rest of a time slice, so a busy thread pool would starve scans that yield,
+/// and so would another process. A scan therefore does not yield while requests saturate the server, or while a CPU is left to them.
 /// </remarks>
 /// <param name="backlog">Returns the number of work items that wait for the thread pool.</param>
-internal sealed class ScanQuantum(TimeProvider time, Func<long> backlog)
+/// <param name="occupyAllCpus">Returns whether at least as many long scans are running as there are CPUs.</param>
+internal sealed class ScanQuantum(TimeProvider time, Func<long> backlog, Func<bool> occupyAllCpus)
 {
     private const int MaxBacklog = 16;
 
@@ -35,12 +37,13 @@ internal sealed class ScanQuantum(TimeProvider time, Func<long> backlog)
 
         _saturatedAt = backlog() > MaxBacklog ? now : _saturatedAt;
         var isSaturated = _saturatedAt is { } last && time.GetElapsedTime(last, now) < SaturationPeriod;
-        if (!isSaturated)
+        var yields = !isSaturated && occupyAllCpus();
+        if (yields)
         {
             Thread.Yield();
         }
 
         Start();
-        return !isSaturated;
+        return yields;
     }
 }

@@ -44,6 +44,9 @@ public sealed class ScanThreads : TaskScheduler
 
     internal TimeSpan IdleTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
+    // Read without the lock, so it is only a hint.
+    private int BusyThreads => _threads - _idleThreads;
+
     /// <summary>Queues a scan. The token cancels the task only until the scan starts.</summary>
     /// <remarks>Unlike a task from <c>StartNew</c>, a continuation leaves the queue as soon as it is canceled.</remarks>
     public Task<T> Run<T>(Func<T> scan, CancellationToken cancellationToken) =>
@@ -83,7 +86,14 @@ public sealed class ScanThreads : TaskScheduler
     private void Work()
     {
         // Watchers wait for the short steps.
-        ScanQuantum.Current = this == Steps ? null : new(TimeProvider.System, static () => ThreadPool.PendingWorkItemCount);
+        if (this != Steps)
+        {
+            ScanQuantum.Current = new ScanQuantum(
+                TimeProvider.System,
+                backlog: static () => ThreadPool.PendingWorkItemCount,
+                occupyAllCpus: static () => Ranges.BusyThreads + Bulk.BusyThreads >= Environment.ProcessorCount);
+        }
+
         using var scope = new ReadScope(_mode);
         while (TryRunNext())
         {
