@@ -84,6 +84,28 @@ public sealed class ReadModeTests : IDisposable
         Assert.Equal((0, 0), (store.Cache!.LiveBytes, store.Cache.ReloadedBytes));
     }
 
+    [Theory]
+    [InlineData(1 << 20)]
+    [InlineData(256 << 20)]
+    public void A_reader_gets_a_blob_without_a_copy_whether_or_not_it_fits_the_cache(int cacheBytes)
+    {
+        const int Bytes = 200_000;
+        using var store = new RocksStore(new RocksStoreOptions { Directory = _place.StoreDirectory, ValueCacheBytes = cacheBytes });
+        store.UseBlobFiles();
+        Write(store, 1, Bytes);
+        store.Flush();
+        using var snapshot = store.Snapshot();
+        using var cursor = snapshot.Scan(Family.Latest, [], null);
+        Assert.True(cursor.MoveNext());
+        var length = 0;
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        cursor.ReadValue(value => length = value.Length);
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Bytes / 2);
+        Assert.Equal(Bytes, length);
+    }
+
     [Fact]
     public void Blobs_are_read_in_batches()
     {
@@ -136,7 +158,11 @@ public sealed class ReadModeTests : IDisposable
     {
         for (var key = first; key < end; key++)
         {
-            Assert.True(cursor.MoveNext() && cursor.Value.SequenceEqual(Value(key, bytes)), $"key {key}");
+            var expected = Value(key, bytes);
+            var isEqual = false;
+            Assert.True(cursor.MoveNext(), $"key {key}");
+            cursor.ReadValue(value => isEqual = value.SequenceEqual(expected));
+            Assert.True(isEqual && cursor.Value.SequenceEqual(expected), $"key {key}");
         }
     }
 

@@ -93,6 +93,10 @@ public interface IStoreCursor : IDisposable
 
     ReadOnlySpan<byte> Value { get; }
 
+    /// <summary>Passes the value to a reader, without the copy that <see cref="Value"/> may need.</summary>
+    /// <param name="reader">May run under a lock of the value cache, so it must be short and must not read the store.</param>
+    void ReadValue(Action<ReadOnlySpan<byte>> reader) => reader(Value);
+
     bool MoveNext();
 
     /// <summary>Moves to the first key at or after <paramref name="key"/>; false if there is none before the end.</summary>

@@ -26,6 +26,13 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
     private bool _isInHistory;
     private IStoreCursor? _history;
 
+    // The readers of the current entry with their arguments and results, so that a scan allocates nothing for each key.
+    private Action<ReadOnlySpan<byte>>? _locate;
+    private bool _isThere;
+    private Action<ReadOnlySpan<byte>>? _encode;
+    private (IBufferWriter<byte> Target, bool WithValue) _encoding;
+    private int _encodedBytes;
+
     /// <summary>Whether it also yields the versions in history of the keys that have existed ever since the revision.</summary>
     public bool ReadsHistory { get; init; }
 
@@ -54,7 +61,20 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
 
     public KeyValue Read(bool withValue) => KeyValueCodec.Read(StoredKeyValue, ByteString.CopyFrom(_cursor.Key), withValue);
 
-    public int WriteTo(IBufferWriter<byte> target, bool withValue) => KeyValueWire.FromStored(_cursor.Key, StoredKeyValue, withValue).WriteTo(target);
+    public int WriteTo(IBufferWriter<byte> target, bool withValue)
+    {
+        _encoding = (target, withValue);
+        if (IsSuperseded)
+        {
+            Encode(StoredKeyValue);
+        }
+        else
+        {
+            _cursor.ReadValue(_encode ??= entry => Encode(LatestEntry.KeyValueOf(entry)));
+        }
+
+        return _encodedBytes;
+    }
 
     public void Dispose()
     {
@@ -62,11 +82,13 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
         _history?.Dispose();
     }
 
+    private bool IsSuperseded => _past is not null || _isInHistory;
+
     private ReadOnlySpan<byte> StoredKeyValue
     {
         get
         {
-            if (_past is null && !_isInHistory)
+            if (!IsSuperseded)
             {
                 return LatestEntry.KeyValueOf(_cursor.Value);
             }
@@ -80,9 +102,18 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
         }
     }
 
+    private void Encode(ReadOnlySpan<byte> stored) =>
+        _encodedBytes = KeyValueWire.FromStored(Key, stored, _encoding.WithValue).WriteTo(_encoding.Target);
+
     private bool IsThere()
     {
-        var latest = LatestEntry.Read(_cursor.Value);
+        _cursor.ReadValue(_locate ??= entry => _isThere = Locate(LatestEntry.Read(entry)));
+        return _isThere;
+    }
+
+    // Finds where the key's version at the revision is stored. Returns false if this cursor does not yield it.
+    private bool Locate(LatestEntry latest)
+    {
         var (modRevision, lease) = KeyValueCodec.ReadModRevisionAndLease(latest.KeyValue);
         if (modRevision <= revision)
         {
@@ -93,7 +124,7 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
         _keyValue!.Clear();
         _past = VersionChainCodec.Find(latest.VersionChain, KeyValueCodec.ReadRevisions(latest.KeyValue), revision);
         _isInHistory = _past is null && ReadsHistory && KeyValueCodec.ReadCreateRevision(latest.KeyValue) <= revision;
-        return _past is not null || _isInHistory;
+        return IsSuperseded;
     }
 
     private void LoadPastVersion(ByteWriter target)

@@ -19,16 +19,28 @@ internal sealed unsafe class BlobReader(RocksStore store, RocksView view, byte[]
 
     // The values that were read ahead, in key order, as native slices.
     private readonly Queue<(byte[] Key, nint Slice)> _batch = new();
+    private Action<ReadOnlySpan<byte>>? _copyToCurrent;
     private RocksCursor? _lookahead;
     private ByteWriter? _joinedKeys;
     private int _batchKeys = 1;
 
-    /// <summary>Returns the value of the cursor's current key.</summary>
+    /// <summary>Returns a copy of the value of the cursor's current key.</summary>
     public ReadOnlySpan<byte> Read(ReadOnlySpan<byte> key)
     {
-        if (!_current.Written.IsEmpty || TryTakeFromBatch(key) || TryTakeFromCache(key))
+        if (_current.Written.IsEmpty)
         {
-            return _current.Written;
+            Read(key, _copyToCurrent ??= _current.Bytes);
+        }
+
+        return _current.Written;
+    }
+
+    /// <summary>Passes that value to a reader, from where it is stored.</summary>
+    public void Read(ReadOnlySpan<byte> key, Action<ReadOnlySpan<byte>> reader)
+    {
+        if (TryReadFromBatch(key, reader) || TryReadFromCache(key, reader))
+        {
+            return;
         }
 
         if (ReadScope.Mode == ReadMode.CachedOnly)
@@ -37,7 +49,10 @@ internal sealed unsafe class BlobReader(RocksStore store, RocksView view, byte[]
         }
 
         ReadBatch(UncachedKeysFrom(key));
-        return TryTakeFromBatch(key) ? _current.Written : throw new InvalidDataException("The store has no value for a key that it lists.");
+        if (!TryReadFromBatch(key, reader))
+        {
+            throw new InvalidDataException("The store has no value for a key that it lists.");
+        }
     }
 
     public void OnMoved() => _current.Clear();
@@ -48,23 +63,32 @@ internal sealed unsafe class BlobReader(RocksStore store, RocksView view, byte[]
         _lookahead?.Dispose();
     }
 
-    private bool TryTakeFromCache(ReadOnlySpan<byte> key) =>
-        store.Cache!.TryRead(key, view.UpTo, _current, ByteWriter.Append, out var copy) && copy is not null;
-
-    private bool TryTakeFromBatch(ReadOnlySpan<byte> key)
+    private bool TryReadFromCache(ReadOnlySpan<byte> key, Action<ReadOnlySpan<byte>> reader)
     {
-        while (_batch.TryPeek(out var next) && key.SequenceCompareTo(next.Key) >= 0)
-        {
-            if (key.SequenceEqual(next.Key))
-            {
-                _current.Bytes(RocksView.ValueOf(next.Slice));
-                view.Remember(key, _current.Written, ReadScope.Mode == ReadMode.Bulk ? ReadMode.Bulk : ReadMode.Scan);
-            }
+        return store.Cache!.TryRead(key, view.UpTo, reader, Call, out var called) && called is not null;
 
+        static object Call(ReadOnlySpan<byte> value, Action<ReadOnlySpan<byte>> reader)
+        {
+            reader(value);
+            return reader;
+        }
+    }
+
+    // The key's value stays in the batch, because the cursor may read it again.
+    private bool TryReadFromBatch(ReadOnlySpan<byte> key, Action<ReadOnlySpan<byte>> reader)
+    {
+        while (_batch.TryPeek(out var passed) && key.SequenceCompareTo(passed.Key) > 0)
+        {
             Native.rocksdb_pinnableslice_destroy(_batch.Dequeue().Slice);
         }
 
-        return !_current.Written.IsEmpty;
+        if (!_batch.TryPeek(out var next) || !key.SequenceEqual(next.Key))
+        {
+            return false;
+        }
+
+        reader(RocksView.ValueOf(next.Slice));
+        return true;
     }
 
     private List<byte[]> UncachedKeysFrom(ReadOnlySpan<byte> first)
@@ -127,6 +151,10 @@ internal sealed unsafe class BlobReader(RocksStore store, RocksView view, byte[]
         }
 
         RocksException.ThrowIf(errors[0]);
+        foreach (var (key, slice) in _batch)
+        {
+            view.Remember(key, RocksView.ValueOf(slice), ReadScope.Mode == ReadMode.Bulk ? ReadMode.Bulk : ReadMode.Scan);
+        }
 
         // Where misses are rare, the batches stay small, and so does the cost of looking ahead.
         _batchKeys = Math.Clamp(BatchBytes / largest, 1, Math.Min(2 * keys.Count, MaxBatchKeys));

@@ -97,13 +97,25 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     {
         get
         {
-            nuint bytes;
-            var value = Native.rocksdb_iter_value(_iterator, &bytes);
-            return bytes == 0 && _blobs is not null ? _blobs.Read(Key) : new ReadOnlySpan<byte>(value, (int)bytes);
+            var value = IteratorValue();
+            return value.IsEmpty && _blobs is not null ? _blobs.Read(Key) : value;
         }
     }
 
     private bool HasLeftCachedScope => _isCachedOnly && ReadScope.Mode != ReadMode.CachedOnly;
+
+    public void ReadValue(Action<ReadOnlySpan<byte>> reader)
+    {
+        var value = IteratorValue();
+        if (value.IsEmpty && _blobs is not null)
+        {
+            _blobs.Read(Key, reader);
+        }
+        else
+        {
+            reader(value);
+        }
+    }
 
     public bool MoveNext() => this.IsOnEntry(TryMoveNext());
 
@@ -168,6 +180,14 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         Native.rocksdb_readoptions_set_snapshot(options, snapshot);
         Native.rocksdb_readoptions_set_read_tier(options, isCachedOnly ? CacheTier : AllTiers);
         return options;
+    }
+
+    // Empty for a value that the iterator has left in its blob file.
+    private ReadOnlySpan<byte> IteratorValue()
+    {
+        nuint bytes;
+        var value = Native.rocksdb_iter_value(_iterator, &bytes);
+        return new ReadOnlySpan<byte>(value, (int)bytes);
     }
 
     private bool HasSkipped(ReadOnlySpan<byte> key) =>

@@ -39,6 +39,18 @@ internal sealed class OverlayCursor : IStoreCursor
 
     public ReadOnlySpan<byte> Value => _current == ChangeTable.None ? _below.Value : _table.ValueOf(_current);
 
+    public void ReadValue(Action<ReadOnlySpan<byte>> reader)
+    {
+        if (_current == ChangeTable.None)
+        {
+            _below.ReadValue(reader);
+        }
+        else
+        {
+            reader(_table.ValueOf(_current));
+        }
+    }
+
     public CursorMove TryMoveNext()
     {
         for (var deletions = 0; deletions < DeletionsPerPause; deletions++)
