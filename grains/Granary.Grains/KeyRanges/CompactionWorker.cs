@@ -109,8 +109,9 @@ public sealed partial class CompactionWorker(
 
         try
         {
-            // Shutdown does not wait for this; the store aborts it.
-            await Task.Run(_compaction.Reclaim, stoppingToken).WaitAsync(stoppingToken);
+            // It blocks for seconds, which would take a worker from the thread pool. Shutdown does not wait; the store aborts it.
+            await Task.Factory.StartNew(_compaction.Reclaim, stoppingToken, TaskCreationOptions.LongRunning, TaskScheduler.Default)
+                .WaitAsync(stoppingToken);
         }
         catch (IOException exception)
         {
