@@ -94,6 +94,17 @@ public sealed class ThrottleTests
     }
 
     [Fact]
+    public async Task Delayed_events_proceed_one_by_one()
+    {
+        _traffic.Limit(requestsPerSecond: 0, bytesPerSecond: 100_000);
+        var events = Enumerable.Range(0, 104).Select(_ => _traffic.Throttle!.PaceResponse(1000, Cancellation).AsTask());
+        var delayed = events.Where(static sent => !sent.IsCompleted).ToList();
+        _time.Advance(TimeSpan.FromMilliseconds(15));
+        await delayed[0].WaitAsync(Generous, Cancellation);
+        Assert.False(delayed[^1].IsCompleted);
+    }
+
+    [Fact]
     public async Task Delayed_calls_proceed_in_groups()
     {
         _traffic.Limit(requestsPerSecond: 100, bytesPerSecond: 0);

@@ -30,6 +30,7 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
     private const long BytesPerCall = 8 << 10;
 
     // Delays end on these ticks, so that delayed writes share a batch. Evenly spaced, each would cost all replicas a round and a flush.
+    // The responses of streams share no work, so a group of them would only be a burst that delays other stores.
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(50);
 
     // The longest time that a timer accepts is 49 days.
@@ -118,13 +119,13 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
     {
         if (bytes <= bytesPerSecond / 100)
         {
-            return CountIf(await Wait(_bytes, bytes, bytesPerSecond, MaxStreamDelay, cancellationToken));
+            return CountIf(await Wait(_bytes, bytes, bytesPerSecond, MaxStreamDelay, cancellationToken, endsOnTick: false));
         }
 
         await _largeMessages.WaitAsync(cancellationToken);
         try
         {
-            return CountIf(await Wait(_bytes, bytes, bytesPerSecond, MaxStreamDelay, cancellationToken));
+            return CountIf(await Wait(_bytes, bytes, bytesPerSecond, MaxStreamDelay, cancellationToken, endsOnTick: false));
         }
         finally
         {
@@ -154,7 +155,7 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
     };
 
     private async ValueTask<bool> Wait(
-        TokenBucket bucket, long amount, long perSecond, TimeSpan maxDelay, CancellationToken cancellationToken)
+        TokenBucket bucket, long amount, long perSecond, TimeSpan maxDelay, CancellationToken cancellationToken, bool endsOnTick = true)
     {
         var delay = perSecond == 0 || _lifted.Task.IsCompleted ? TimeSpan.Zero : bucket.Take(amount, perSecond, time);
         if (delay == TimeSpan.Zero)
@@ -164,7 +165,8 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
 
         var isInTime = delay <= maxDelay;
         bucket.Return(isInTime ? 0 : amount);
-        await _lifted.Task.WaitAsync(UntilTickAfter(delay, maxDelay), time, cancellationToken)
+        var wait = endsOnTick ? UntilTickAfter(delay) : delay;
+        await _lifted.Task.WaitAsync(wait < maxDelay ? wait : maxDelay, time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (cancellationToken.IsCancellationRequested)
         {
@@ -176,11 +178,10 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
         return isInTime || _lifted.Task.IsCompleted ? true : throw Rejection();
     }
 
-    private TimeSpan UntilTickAfter(TimeSpan delay, TimeSpan maxDelay)
+    private TimeSpan UntilTickAfter(TimeSpan delay)
     {
         var elapsed = time.GetElapsedTime(_createdAt);
-        var untilTick = (Math.Ceiling((elapsed + delay) / Tick) * Tick) - elapsed;
-        return untilTick < maxDelay ? untilTick : maxDelay;
+        return (Math.Ceiling((elapsed + delay) / Tick) * Tick) - elapsed;
     }
 
     private bool CountIf(bool isDelayed)
