@@ -106,12 +106,14 @@ internal static class CompareCommand
         var rounds = RoundsOption();
         var engine = new Option<string>("--engine") { Description = "Granary's engine.", DefaultValueFactory = _ => "embedded" };
         engine.AcceptOnlyFromAmong("embedded", "memory", "raft", "postgres");
+        var only = PartOption(CatchUpComparison.Parts);
         return MeasuringCommand.Create(
             "catch-up",
             "Compare the rate at which a watcher reads history with that of the writers, and with etcd's.",
-            [rounds, engine],
+            [rounds, engine, only],
             (parsed, quick, report, token) =>
-                new CatchUpComparison(Options(quick, parsed.GetValue(rounds)), parsed.GetValue(engine)!, report).Run(token));
+                new CatchUpComparison(Options(quick, parsed.GetValue(rounds)), parsed.GetValue(engine)!, report)
+                    .Run(parsed.GetValue(only), token));
     }
 
     public static Command CreateApiServer()

@@ -30,7 +30,7 @@ internal sealed class ApiServerComparison(int rounds, TimeSpan duration, Report 
         var table = report.Table(title);
         results.Row(table, "store's CPU, % of a core", "F1", Better.Less, static result => result.CpuPercent, isPrincipal: true);
         results.Row(table, "store's anonymous memory, MB", "F0", Better.Less, static result => result.AnonymousMegabytes);
-        results.Row(table, "store's disk writes, MB/s", "F2", Better.Less, static result => result.WrittenMegabytesPerSecond);
+        results.Row(table, "disk writes, MB/s", "F2", Better.Less, static result => result.WrittenMegabytesPerSecond);
         results.Row(table, "API's p50, ms", "F1", Better.Less, static result => result.Latency.P50);
         results.Row(table, "API's p99, ms", "F1", Better.Less, static result => result.Latency.P99, isPrincipal: true);
     }
@@ -88,14 +88,15 @@ internal sealed class ApiServerComparison(int rounds, TimeSpan duration, Report 
         await using var kubernetes = await ControlPlane.Start(flags, cancellationToken, isApiOnly: true);
         await Create(kubernetes.Http, cancellationToken);
 
-        var (cpu, written) = (ProcessSample.Of(store.ProcessId).Cpu, ProcessSample.DiskWrittenMegabytes(store.ProcessId));
+        var written = await ServerDisk.MachineWrittenMegabytes(cancellationToken);
+        var cpu = ProcessSample.Of(store.ProcessId).Cpu;
         var api = kubernetes.Http;
         var latency = await OpenLoop.Run(
             UpdatesPerSecond, elapsed => elapsed < duration, number => Update(api, number, cancellationToken), cancellationToken);
         return new Result(
             100 * (ProcessSample.Of(store.ProcessId).Cpu - cpu) / duration,
             ProcessSample.AnonymousMegabytes(store.ProcessId),
-            (ProcessSample.DiskWrittenMegabytes(store.ProcessId) - written) / duration.TotalSeconds,
+            (await ServerDisk.MachineWrittenMegabytes(cancellationToken) - written) / duration.TotalSeconds,
             latency);
     }
 

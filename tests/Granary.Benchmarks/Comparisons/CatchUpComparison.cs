@@ -16,9 +16,12 @@ internal sealed class CatchUpComparison(CompareOptions options, string engine, R
 
     private static readonly (int ValueBytes, int Keys)[] Sizes = [(256, 20_000), (4 << 10, 5_000), (16 << 10, 2_000), (256 << 10, 200)];
 
-    public async Task Run(CancellationToken cancellationToken)
+    /// <summary>The value sizes, as <c>--only</c> takes them.</summary>
+    public static string[] Parts => [.. Sizes.Select(static size => $"{size.ValueBytes}")];
+
+    public async Task Run(string? only, CancellationToken cancellationToken)
     {
-        foreach (var (valueBytes, count) in Sizes)
+        foreach (var (valueBytes, count) in Sizes.Where(size => only is null || only == $"{size.ValueBytes}"))
         {
             var title = $"Catch-up, values of {valueBytes} bytes, engine {engine}";
             var keys = new KeySpace(count, keyBytes: 64, valueBytes, seed: 1);
@@ -26,6 +29,8 @@ internal sealed class CatchUpComparison(CompareOptions options, string engine, R
             var table = report.Table(title);
             rounds.Row(table, "puts/s", "F0", Better.More, static rates => rates.Puts);
             rounds.Row(table, "events/s", "F0", Better.More, static rates => rates.Events, isPrincipal: true);
+            rounds.Row(table, "server CPU, µs/event", "F1", Better.Less, static rates => rates.ServerMicroseconds);
+            rounds.Row(table, "client CPU, µs/event", "F1", Better.Neither, static rates => rates.ClientMicroseconds);
             var factor = Median.Of(rounds.Ours, static rates => rates.Events / rates.Puts);
             table.Targets.Add(new Target(title, "events/s by puts/s", Better.More, TargetFactor, factor));
         }
@@ -52,9 +57,16 @@ internal sealed class CatchUpComparison(CompareOptions options, string engine, R
         var puts = await LoadRun.Run(load, cancellationToken);
         var last = await Revision(connection, cancellationToken);
 
+        var serverBefore = ProcessSample.Of(server.ProcessId).Cpu;
+        var clientBefore = ProcessSample.Of(Environment.ProcessId).Cpu;
         var start = Stopwatch.GetTimestamp();
         await Watch(connection, first, last, cancellationToken);
-        return new Rates(puts.RequestsPerSecond, (last - first + 1) / Stopwatch.GetElapsedTime(start).TotalSeconds);
+        var events = last - first + 1;
+        return new Rates(
+            puts.RequestsPerSecond,
+            events / Stopwatch.GetElapsedTime(start).TotalSeconds,
+            (ProcessSample.Of(server.ProcessId).Cpu - serverBefore).TotalMicroseconds / events,
+            (ProcessSample.Of(Environment.ProcessId).Cpu - clientBefore).TotalMicroseconds / events);
     }
 
     private static async Task<long> Revision(Connection connection, CancellationToken cancellationToken) =>
@@ -83,7 +95,7 @@ internal sealed class CatchUpComparison(CompareOptions options, string engine, R
         }
     }
 
-    private sealed record Rates(double Puts, double Events)
+    private sealed record Rates(double Puts, double Events, double ServerMicroseconds, double ClientMicroseconds)
     {
         public override string ToString() => $"{Puts:F0} puts/s, {Events:F0} events/s";
     }

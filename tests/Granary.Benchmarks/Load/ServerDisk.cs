@@ -20,6 +20,16 @@ internal static class ServerDisk
         return double.Parse(run.Output.Split('\t')[0], CultureInfo.InvariantCulture) / 1024;
     }
 
+    /// <summary>Writes back the page cache, and returns what the machine has sent to its disks.</summary>
+    /// <remarks>A process's own count is too high: each change of a cached file counts the whole folio, of 64 KiB or more.</remarks>
+    public static async Task<double> MachineWrittenMegabytes(CancellationToken cancellationToken)
+    {
+        const string Name = "pgpgout ";
+        await Tool.End(Tool.Start("sync", []), cancellationToken);
+        var line = File.ReadLines("/proc/vmstat").First(static line => line.StartsWith(Name, StringComparison.Ordinal));
+        return double.Parse(line[Name.Length..], CultureInfo.InvariantCulture) / 1024;
+    }
+
     /// <summary>Compacts all history, and waits until it has been removed.</summary>
     public static async Task Compact(Server server, CancellationToken cancellationToken)
     {
