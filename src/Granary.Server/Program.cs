@@ -1,4 +1,5 @@
 using Granary.Backup.Targets;
+using Granary.Hosting.Lifetime;
 using Granary.Platform;
 using Granary.Server;
 using Granary.Settings;
@@ -11,6 +12,7 @@ if (ProcessLimits.Check() is { } shortage)
 }
 
 NativeHeap.Share();
+WorkerSpinning.IsOwnProcess = true;
 PrivateFiles.MakeDefault();
 SystemConsole.UseUnicode();
 AwsHttpClients.IsProcessDefault = true;

@@ -2,6 +2,7 @@ using System.Net;
 using Granary.Api;
 using Granary.Api.Membership;
 using Granary.Hosting.Data;
+using Granary.Hosting.Lifetime;
 using Granary.Hosting.Listening;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Engines;
@@ -33,6 +34,11 @@ internal static partial class StartupLog
         {
             var budget = GC.GetConfigurationVariables().GetValueOrDefault("GCGen0MaxBudget");
             Log.AllocationBudget(logger, budget);
+        }
+
+        if (WorkerSpinning.IsOff)
+        {
+            Log.NotSpinning(logger);
         }
 
         Log.Ready(logger);
@@ -76,8 +82,11 @@ internal static partial class StartupLog
         [LoggerMessage(9, LogLevel.Information, "serving Orleans clients on {Endpoint}, with cluster ID {ClusterId}")]
         public static partial void ListeningForOrleansClients(ILogger logger, IPEndPoint endpoint, string clusterId);
 
-        [LoggerMessage(8, LogLevel.Debug, "the garbage collector's generation 0 budget is {Bytes} bytes")]
+        [LoggerMessage(8, LogLevel.Debug, "the garbage collector's generation 0 budget is at most {Bytes} bytes")]
         public static partial void AllocationBudget(ILogger logger, object? bytes);
+
+        [LoggerMessage(13, LogLevel.Debug, "idle workers of the thread pool do not spin, unless the environment sets a spin limit")]
+        public static partial void NotSpinning(ILogger logger);
 
         [LoggerMessage(
             5, LogLevel.Warning, "{Url} is not secured by TLS, although a certificate is configured: listen on https:// to use it")]

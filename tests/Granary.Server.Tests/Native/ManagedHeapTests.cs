@@ -9,22 +9,23 @@ public sealed class ManagedHeapTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task The_environment_sets_the_budget() => Assert.Contains($"budget is {32 << 20} bytes", await LogOfStart("2000000"), StringComparison.Ordinal);
+    public async Task The_environment_sets_the_budget() =>
+        Assert.Contains($"budget is at most {32 << 20} bytes", await LogOfStart("2000000"), StringComparison.Ordinal);
 
     [Fact]
-    public async Task The_native_server_has_a_budget_of_16_MiB()
+    public async Task The_native_server_has_a_budget_that_grows_to_64_MiB()
     {
         // On the runtime, the default depends on the CPU's caches.
         var isNative = !File.Exists(GranaryProgram.UnderTest + ".dll");
-        Assert.Matches(isNative ? $"budget is {16 << 20} bytes" : @"budget is \d+ bytes", await LogOfStart(gen0Size: null));
+        Assert.Matches(isNative ? $"budget is at most {64 << 20} bytes" : @"budget is at most \d+ bytes", await LogOfStart(maxBudget: null));
     }
 
-    private static async Task<string> LogOfStart(string? gen0Size)
+    private static async Task<string> LogOfStart(string? maxBudget)
     {
         await using var server = TestSupport.Server.NotStarted(Product.Granary, "--engine=memory", "--log-level=debug");
-        if (gen0Size is not null)
+        if (maxBudget is not null)
         {
-            server.Variables["DOTNET_GCgen0size"] = gen0Size;
+            server.Variables["DOTNET_GCGen0MaxBudget"] = maxBudget;
         }
 
         await server.StartAgain(Cancellation);
