@@ -69,10 +69,11 @@ internal sealed class CatchUpComparison(CompareOptions options, string engine, R
             (ProcessSample.Of(Environment.ProcessId).Cpu - clientBefore).TotalMicroseconds / events);
     }
 
-    private static async Task<long> Revision(Connection connection, CancellationToken cancellationToken) =>
+    public static async Task<long> Revision(Connection connection, CancellationToken cancellationToken) =>
         (await connection.Maintenance.StatusAsync(new StatusRequest(), cancellationToken: cancellationToken)).Header.Revision;
 
-    private static async Task Watch(Connection connection, long first, long last, CancellationToken cancellationToken)
+    /// <summary>Reads the events of these revisions, each of which must have overwritten one key.</summary>
+    public static async Task Watch(Connection connection, long first, long last, CancellationToken cancellationToken)
     {
         var all = ByteString.CopyFrom(0);
         using var stream = connection.Watch.Watch(cancellationToken: cancellationToken);

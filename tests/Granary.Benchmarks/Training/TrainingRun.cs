@@ -25,7 +25,9 @@ internal static class TrainingRun
     /// <exception cref="InvalidOperationException">A call has failed, so the profile would describe error paths.</exception>
     public static async Task<List<MethodProfile>> Run(CancellationToken cancellationToken)
     {
-        List<MethodProfile> profiles = [.. await TrainSingleServer(cancellationToken), .. await TrainCluster(cancellationToken)];
+        var profiles = await TrainSingleServer(cancellationToken);
+        profiles.AddRange(await TrainLargeValues(cancellationToken));
+        profiles.AddRange(await TrainCluster(cancellationToken));
         return [.. profiles.GroupBy(static profile => (profile.Name, profile.CodeBytes)).Select(MethodProfile.Merge)];
     }
 
@@ -55,6 +57,27 @@ internal static class TrainingRun
         }
 
         await Leases(secure, user, LeasesOfSingleServer / 2, cancellationToken);
+        return await InstrumentedServer.Stop(server, cancellationToken);
+    }
+
+    // Blob files, large responses and catch-up have code that small values do not reach.
+    private static async Task<List<MethodProfile>> TrainLargeValues(CancellationToken cancellationToken)
+    {
+        using var ports = new TwoPorts();
+        await using var server = InstrumentedServer.Create(ports.Flags);
+        await server.StartAgain(cancellationToken);
+        var plain = new Uri(ports.Plain);
+        var objects = KeySpace.OfKubernetes(8000);
+        await Fill.Run(plain, objects, cancellationToken);
+        using var connection = new Connection(plain);
+        var first = await CatchUpComparison.Revision(connection, cancellationToken) + 1;
+        var load = new LoadOptions { Endpoints = [plain], Keys = objects, Warmup = TimeSpan.Zero, Duration = 3 * EachLoad };
+        await Load("objects", load, cancellationToken);
+        load = load with { Workload = Workload.ApiServer };
+        await Load("objects", load, cancellationToken);
+        await Load("objects, TLS", load with { Endpoints = [new Uri(ports.Secure)], Credentials = ports.Trust }, cancellationToken);
+        var last = await CatchUpComparison.Revision(connection, cancellationToken);
+        await CatchUpComparison.Watch(connection, first, last, cancellationToken);
         return await InstrumentedServer.Stop(server, cancellationToken);
     }
 
