@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 using System.IO.Pipelines;
 using System.Net;
 using Granary.Grains.Replication;
+using Granary.Hosting.Listening;
 using Granary.Hosting.Metrics;
 using Granary.Replication;
 using Microsoft.AspNetCore.Connections;
@@ -51,7 +52,8 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
         await using var timer = CoarseClock.Instance.CreateTimer(_ => CloseIfSilent(), state: null, second, second);
         try
         {
-            await metrics.TrafficOf(silo).Serve(connection, next, onReceived: () => Volatile.Write(ref silentSeconds, 0));
+            await metrics.TrafficOf(silo).Serve(
+                connection, counted => BulkWriter.Serve(counted, next), onReceived: () => Volatile.Write(ref silentSeconds, 0));
         }
         finally
         {
