@@ -88,8 +88,9 @@ internal sealed class ChangeMirror(RemoteServer source, KeyRange keys, TargetWri
         }
         finally
         {
+            // A request fails only with its watch, which reports the reason itself.
             await stop.CancelAsync();
-            await requesting;
+            await requesting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         void RequestProgress(IClientStreamWriter<WatchRequest> requests) => requesting = ProgressRequests.Send(requests, time, stop.Token);

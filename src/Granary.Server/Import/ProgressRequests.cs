@@ -27,20 +27,13 @@ internal static class ProgressRequests
         }
     }
 
-    /// <summary>Sends requests until it is canceled or the watch ends.</summary>
+    /// <summary>Sends requests until it is canceled or the watch ends, and then throws.</summary>
     public static async Task Send(IClientStreamWriter<WatchRequest> requests, TimeProvider time, CancellationToken cancellationToken)
     {
         using var timer = new PeriodicTimer(Interval, time);
-        try
+        while (await timer.WaitForNextTickAsync(cancellationToken))
         {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
-            {
-                await requests.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() }, cancellationToken);
-            }
-        }
-        catch (Exception exception) when (exception is OperationCanceledException or RpcException or InvalidOperationException)
-        {
-            // The watch has ended, and reports the reason itself.
+            await requests.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() }, cancellationToken);
         }
     }
 }
