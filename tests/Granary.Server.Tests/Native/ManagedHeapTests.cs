@@ -17,7 +17,8 @@ public sealed class ManagedHeapTests
     {
         // On the runtime, the default depends on the CPU's caches.
         var isNative = !File.Exists(GranaryProgram.UnderTest + ".dll");
-        Assert.Matches(isNative ? $"budget is at most {64 << 20} bytes" : @"budget is at most \d+ bytes", await LogOfStart(maxBudget: null));
+        var bytes = isNative ? $"{64 << 20}" : @"\d+";
+        Assert.Matches($"budget is at most {bytes} bytes", await LogOfStart(maxBudget: null));
     }
 
     private static async Task<string> LogOfStart(string? maxBudget)
