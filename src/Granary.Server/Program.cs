@@ -1,5 +1,5 @@
 using Granary.Backup.Targets;
-using Granary.Hosting.Lifetime;
+using Granary.Hosting.Engines;
 using Granary.Platform;
 using Granary.Server;
 using Granary.Settings;

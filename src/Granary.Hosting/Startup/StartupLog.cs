@@ -2,7 +2,7 @@ using System.Net;
 using Granary.Api;
 using Granary.Api.Membership;
 using Granary.Hosting.Data;
-using Granary.Hosting.Lifetime;
+using Granary.Hosting.Engines;
 using Granary.Hosting.Listening;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Engines;

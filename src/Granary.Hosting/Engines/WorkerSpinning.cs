@@ -1,6 +1,6 @@
 using Granary.Settings;
 
-namespace Granary.Hosting.Lifetime;
+namespace Granary.Hosting.Engines;
 
 /// <summary>Decides whether an idle worker of the thread pool spins before it sleeps.</summary>
 /// <remarks>
