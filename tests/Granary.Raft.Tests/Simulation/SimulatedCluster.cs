@@ -13,7 +13,7 @@ namespace Granary.Raft.Tests.Simulation;
 /// </summary>
 internal sealed class SimulatedCluster : IAsyncDisposable
 {
-    public const int PayloadBytes = EntryPayload.GroupHeaderBytes;
+    public const int PayloadBytes = EntryPayload.GroupHeaderBytes + 1; // The length of its one empty record.
 
     private readonly VoterSet _founders;
     private long _proposals;
