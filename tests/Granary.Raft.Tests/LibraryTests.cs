@@ -84,6 +84,21 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
     }
 
     [Fact]
+    public async Task A_pre_vote_waits_until_the_short_timeout_has_ended()
+    {
+        // A member's own pre-vote needs no request, so it would complete synchronously.
+        var self = _node.Members.Single(static peer => peer.MemberId == 1);
+        var preVote = Task.CompletedTask;
+        await _node.WithShortTimeout(() =>
+        {
+            preVote = self.PreVoteAsync(term: 1, lastLogIndex: 1, lastLogTerm: 1, Cancellation);
+            Assert.False(preVote.IsCompleted);
+            return Task.CompletedTask;
+        });
+        await preVote;
+    }
+
+    [Fact]
     public async Task The_private_contact_field_ends_the_rejection_of_candidates()
     {
         await _node.Handle(Heartbeat);

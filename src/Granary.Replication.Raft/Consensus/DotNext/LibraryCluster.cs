@@ -28,6 +28,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     private long _transferredTerm;
     private long _rejectedTerm;
     private bool _isStartingCampaign;
+    private volatile Task _timeoutRestored = Task.CompletedTask;
     private Task _background = Task.CompletedTask;
 
     [SetsRequiredMembers]
@@ -52,6 +53,9 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
 
     /// <summary>False while the library's member list lags the log. A candidate could otherwise lag by two voter changes, and win with a disjoint quorum.</summary>
     public bool MayCampaign => HasCurrentVoters && !_promise.IsInForce && !IsDeferring;
+
+    /// <summary>A pre-vote waits for this task. The candidate would otherwise have only the short timeout to collect its votes.</summary>
+    public Task TimeoutRestored => _timeoutRestored;
 
     protected override ILogger Logger => _logger;
 
@@ -185,17 +189,32 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
             return;
         }
 
-        var usual = LibraryTimers<Peer>.ElectionTimeout(this);
         try
         {
             await EnableStandbyModeAsync();
+            await WithShortTimeout(() => RevertToNormalModeAsync().AsTask());
+        }
+        finally
+        {
+            Volatile.Write(ref _isStartingCampaign, false);
+        }
+    }
+
+    /// <summary>Runs an action while the library's election timeout is 1 ms. Calls must not overlap.</summary>
+    public async Task WithShortTimeout(Func<Task> action)
+    {
+        var usual = LibraryTimers<Peer>.ElectionTimeout(this);
+        var restored = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _timeoutRestored = restored.Task;
+        try
+        {
             LibraryTimers<Peer>.ElectionTimeout(this) = 1;
-            await RevertToNormalModeAsync();
+            await action();
         }
         finally
         {
             LibraryTimers<Peer>.ElectionTimeout(this) = usual;
-            Volatile.Write(ref _isStartingCampaign, false);
+            restored.SetResult();
         }
     }
 

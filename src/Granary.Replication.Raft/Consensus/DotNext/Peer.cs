@@ -67,6 +67,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
     public async Task<Result<PreVoteResult>> PreVoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
     {
+        await cluster.TimeoutRestored.WaitAsync(token);
         var request = cluster.NewPreVote(new RaftIndex(lastLogIndex), new TermNumber(lastLogTerm));
         var response = await AskForVote(new TermNumber(term), request, token);
         await cluster.LearnFromPreVote(response.Term, response.Committed, token);
