@@ -110,9 +110,7 @@ internal sealed class CatchUpPass(PassLimits limits) : IDisposable
         Work ofPass = default;
         Work ofRevision = default;
         var isSplit = false;
-        using var changes = history.Changes(position).GetEnumerator();
-        var readAhead = new ReadAhead(changes, limits, NeedsPrevious, (change, withPrevious) => history.Read(change, withPrevious));
-        foreach (var (change, known) in readAhead.Run())
+        foreach (var change in history.Changes(position))
         {
             if (change.Revision != position.Revision)
             {
@@ -133,7 +131,7 @@ internal sealed class CatchUpPass(PassLimits limits) : IDisposable
                 }
             }
 
-            var bytes = AddToParts(history, change, known);
+            var bytes = AddToParts(history, change);
             ofPass = ofPass.WithChange(bytes);
             ofRevision = ofRevision.WithChange(bytes);
             position = EventPosition.After(change);
@@ -146,28 +144,8 @@ internal sealed class CatchUpPass(PassLimits limits) : IDisposable
         CompleteAll(new EventPosition(history.View.Revision + 1), history.View.Revision);
     }
 
-    /// <summary>Whether any part needs the change with its previous version; null if none needs the change.</summary>
-    private bool? NeedsPrevious(StoredEvent change)
-    {
-        bool? needsPrevious = null;
-        _index.FindContaining(change.ChangedKey, _found);
-        foreach (var parts in _found)
-        {
-            foreach (var part in parts)
-            {
-                if (needsPrevious is not true && part.Needs(change))
-                {
-                    needsPrevious = part.Selection.HasPrevKv;
-                }
-            }
-        }
-
-        _found.Clear();
-        return needsPrevious;
-    }
-
     /// <summary>Adds a change to the parts that need it, and returns the bytes that were read. They count once for all parts.</summary>
-    private int AddToParts(PassHistory history, in StoredEvent change, Event? known)
+    private int AddToParts(PassHistory history, in StoredEvent change)
     {
         Event? full = null;
         Event? withoutPrevKv = null;
@@ -183,12 +161,12 @@ internal sealed class CatchUpPass(PassLimits limits) : IDisposable
 
                 if (part.Selection.HasPrevKv)
                 {
-                    full ??= known ?? history.Read(change, withPrevious: true);
+                    full ??= history.Read(change, withPrevious: true);
                     part.Add(full);
                 }
                 else
                 {
-                    withoutPrevKv ??= EventWithoutPrevKv.Of(full ?? known ?? history.Read(change, withPrevious: false));
+                    withoutPrevKv ??= EventWithoutPrevKv.Of(full ?? history.Read(change, withPrevious: false));
                     part.Add(withoutPrevKv);
                 }
 
