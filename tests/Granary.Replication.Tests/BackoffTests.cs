@@ -1,3 +1,5 @@
+using Granary.Platform;
+
 namespace Granary.Replication.Tests;
 
 public sealed class BackoffTests

@@ -1,3 +1,4 @@
+using Granary.Platform;
 using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Replication.Tests;

@@ -1,5 +1,5 @@
 using Granary.Api.Calls;
-using Granary.Replication;
+using Granary.Platform;
 using Grpc.Core;
 
 namespace Granary.Api.Metrics;

@@ -1,6 +1,6 @@
 using Granary.Backup.Format;
 using Granary.Backup.Targets;
-using Granary.Replication;
+using Granary.Platform;
 using Granary.Replication.Roles;
 using Granary.Snapshots;
 using Granary.Snapshots.Ordering;

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Granary.Replication;
+using Granary.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Backup.Uploading;

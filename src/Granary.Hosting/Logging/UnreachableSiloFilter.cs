@@ -1,5 +1,5 @@
 using Granary.Mvcc.Errors;
-using Granary.Replication;
+using Granary.Platform;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Runtime;
 using Orleans.Runtime.Messaging;

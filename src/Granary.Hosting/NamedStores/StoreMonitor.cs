@@ -1,6 +1,6 @@
 using Granary.Mvcc.Errors;
+using Granary.Platform;
 using Granary.Protos.Admin;
-using Granary.Replication;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Platform;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Granary.Mvcc;
+using Granary.Platform;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Consensus;

@@ -1,3 +1,4 @@
+using Granary.Platform;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 

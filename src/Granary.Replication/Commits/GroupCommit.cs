@@ -4,6 +4,7 @@ using Granary.Log;
 using Granary.Mvcc;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Platform;
 using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;

@@ -1,3 +1,4 @@
+using Granary.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Engines;

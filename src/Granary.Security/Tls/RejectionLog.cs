@@ -1,4 +1,4 @@
-using Granary.Replication;
+using Granary.Platform;
 
 namespace Granary.Security.Tls;
 

@@ -1,5 +1,5 @@
 using Granary.Client;
-using Granary.Replication;
+using Granary.Platform;
 using Granary.Server.Commands;
 
 namespace Granary.Server.Import;

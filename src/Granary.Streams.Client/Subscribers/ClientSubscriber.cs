@@ -9,7 +9,7 @@ internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubsc
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<Guid, ClientSubscription> _subscriptions = [];
-    private readonly ClientFailureLog _failures = new(logger, TimeProvider.System);
+    private readonly StreamRetries _retries = new(logger);
     private bool _isDisposed;
 
     public string Name { get; } = $"client {Guid.NewGuid():N}";
@@ -21,7 +21,7 @@ internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubsc
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            _subscriptions[id] = new ClientSubscription(stream, handler, grains, _failures, logger);
+            _subscriptions[id] = new ClientSubscription(stream, handler, grains, _retries, logger);
             _subscriptions[id].Start(start, reader, replaced: null);
         }
 
@@ -40,7 +40,7 @@ internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubsc
             if (from is { } start)
             {
                 current.Dispose();
-                _subscriptions[id] = new ClientSubscription(stream, handler, grains, _failures, logger);
+                _subscriptions[id] = new ClientSubscription(stream, handler, grains, _retries, logger);
                 _subscriptions[id].Start(start, NewReader(), current);
             }
             else

@@ -1,4 +1,3 @@
-using Granary.Client.Connections;
 using Granary.Streams.Reading;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
@@ -7,10 +6,8 @@ namespace Granary.Streams.Subscribers;
 
 /// <summary>Reads a stream by long polling and passes it to a client's handler. It survives the loss of every silo.</summary>
 internal sealed class ClientSubscription(
-    StreamId stream, CommitHandler handler, IGrainFactory grains, ClientFailureLog failures, ILogger logger) : IDisposable
+    StreamId stream, CommitHandler handler, IGrainFactory grains, StreamRetries retries, ILogger logger) : IDisposable
 {
-    private static readonly RetryBackoff Delays = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(5));
-
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
@@ -35,7 +32,6 @@ internal sealed class ClientSubscription(
     {
         await previous;
         StreamBatch? batch = null;
-        var delay = TimeSpan.Zero;
         for (var attempts = 1; !cancellationToken.IsCancellationRequested; attempts++)
         {
             try
@@ -45,7 +41,6 @@ internal sealed class ClientSubscription(
                 from = batch.Next;
                 batch = null;
                 attempts = 0;
-                delay = TimeSpan.Zero;
             }
             catch (Exception) when (cancellationToken.IsCancellationRequested)
             {
@@ -64,9 +59,7 @@ internal sealed class ClientSubscription(
                     reader = grains.GetGrain<IStreamReaderGrain>(Guid.NewGuid());
                 }
 
-                failures.Report(exception, stream, attempts);
-                delay = Delays.Next(delay);
-                await Task.Delay(delay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await retries.Wait(exception, attempts, stream, "this client", cancellationToken);
             }
         }
 

@@ -1,4 +1,4 @@
-using Granary.Replication;
+using Granary.Platform;
 using Granary.Storage.Replicas;
 using Granary.Streams.Reading;
 using Granary.Streams.Subscribers;

@@ -21,7 +21,7 @@ public sealed class DependencyTests
         ["Replication.Raft"] = ["Replication"],
         ["Snapshots"] = ["Storage"],
         ["Backup"] = ["Replication", "Snapshots"],
-        ["Streams.Client"] = ["Grains.Abstractions"],
+        ["Streams.Client"] = ["Grains.Abstractions", "Platform"],
         ["Streams"] = ["Streams.Client", "Replication"],
         ["Grains.Abstractions"] = ["Mvcc"],
         ["Grains"] = ["Grains.Abstractions", "Replication", "Streams"],

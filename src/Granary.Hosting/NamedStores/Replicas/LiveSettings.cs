@@ -4,8 +4,8 @@ using Granary.Backup.Format;
 using Granary.Backup.Targets;
 using Granary.Grains.Maintenance;
 using Granary.Hosting.Lifetime;
+using Granary.Platform;
 using Granary.Protos.Admin;
-using Granary.Replication;
 using Granary.Replication.Raft.Wire;
 using Granary.Settings;
 

@@ -4,6 +4,7 @@ using Granary.Backup.Uploading;
 using Granary.Hosting.Data;
 using Granary.Hosting.NamedStores.Routing;
 using Granary.Mvcc.Auth;
+using Granary.Platform;
 using Granary.Replication;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;

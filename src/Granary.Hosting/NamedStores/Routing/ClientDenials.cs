@@ -2,7 +2,7 @@ using System.Net;
 using Granary.Api.Audit;
 using Granary.Api.Calls;
 using Granary.Mvcc.Errors;
-using Granary.Replication;
+using Granary.Platform;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 using Grpc.Core;

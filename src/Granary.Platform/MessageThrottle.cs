@@ -1,4 +1,4 @@
-namespace Granary.Replication;
+namespace Granary.Platform;
 
 /// <summary>Limits how often a log message is written. It is thread-safe.</summary>
 /// <param name="time">The clock.</param>

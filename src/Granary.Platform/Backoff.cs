@@ -1,4 +1,4 @@
-namespace Granary.Replication;
+namespace Granary.Platform;
 
 /// <summary>The delays between the attempts of an operation, which double from the first up to the longest.</summary>
 public readonly record struct Backoff(TimeSpan First, TimeSpan Longest)

@@ -1,4 +1,4 @@
-using Granary.Replication;
+using Granary.Platform;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
