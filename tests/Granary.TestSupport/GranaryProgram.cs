@@ -16,6 +16,9 @@ public static class GranaryProgram
     /// <summary>The one that <see cref="Variable"/> names, which is the native server in the full tier. Otherwise <see cref="OnRuntime"/>.</summary>
     public static string UnderTest => Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } named ? Existing(named) : OnRuntime;
 
+    /// <summary>Whether <see cref="UnderTest"/> is the native server.</summary>
+    public static bool IsNative => !File.Exists(UnderTest + ".dll");
+
     /// <summary>The signal that stops it gracefully. Wine delivers SIGINT as Ctrl-C, and kills a program on SIGTERM.</summary>
     public static int StopSignal => IsUnderWine ? Signals.Interrupt : Signals.Terminate;
 

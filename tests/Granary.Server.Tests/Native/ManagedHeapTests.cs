@@ -16,8 +16,7 @@ public sealed class ManagedHeapTests
     public async Task The_native_server_has_a_budget_that_grows_to_64_MiB()
     {
         // On the runtime, the default depends on the CPU's caches.
-        var isNative = !File.Exists(GranaryProgram.UnderTest + ".dll");
-        var bytes = isNative ? $"{64 << 20}" : @"\d+";
+        var bytes = GranaryProgram.IsNative ? $"{64 << 20}" : @"\d+";
         Assert.Matches($"budget is at most {bytes} bytes", await LogOfStart(maxBudget: null));
     }
 
