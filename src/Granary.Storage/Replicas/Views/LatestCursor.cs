@@ -32,6 +32,9 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
     private Action<ReadOnlySpan<byte>>? _encode;
     private (IBufferWriter<byte> Target, bool WithValue) _encoding;
     private int _encodedBytes;
+    private Action<ReadOnlySpan<byte>>? _decode;
+    private bool _decodesValue;
+    private KeyValue? _decoded;
 
     /// <summary>Whether it also yields the versions in history of the keys that have existed ever since the revision.</summary>
     public bool ReadsHistory { get; init; }
@@ -59,7 +62,20 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
 
     public long Lease => KeyValueCodec.ReadModRevisionAndLease(StoredKeyValue).Lease;
 
-    public KeyValue Read(bool withValue) => KeyValueCodec.Read(StoredKeyValue, ByteString.CopyFrom(_cursor.Key), withValue);
+    public KeyValue Read(bool withValue)
+    {
+        _decodesValue = withValue;
+        if (IsSuperseded)
+        {
+            Decode(StoredKeyValue);
+        }
+        else
+        {
+            _cursor.ReadValue(_decode ??= entry => Decode(LatestEntry.KeyValueOf(entry)));
+        }
+
+        return _decoded!;
+    }
 
     public int WriteTo(IBufferWriter<byte> target, bool withValue)
     {
@@ -101,6 +117,8 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
             return _keyValue.Written;
         }
     }
+
+    private void Decode(ReadOnlySpan<byte> stored) => _decoded = KeyValueCodec.Read(stored, ByteString.CopyFrom(Key), _decodesValue);
 
     private void Encode(ReadOnlySpan<byte> stored) =>
         _encodedBytes = KeyValueWire.FromStored(Key, stored, _encoding.WithValue).WriteTo(_encoding.Target);
