@@ -30,8 +30,11 @@ internal abstract class DelegatingStore : IStore
     internal abstract class DelegatingSnapshot(IStoreSnapshot snapshot) : IStoreSnapshot
     {
         public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
-            where T : class? =>
-            snapshot.Read(family, key, state, reader);
+            where T : class?
+        {
+            OnRead(family);
+            return snapshot.Read(family, key, state, reader);
+        }
 
         public virtual IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) => snapshot.Scan(family, start, end);
 
@@ -41,5 +44,9 @@ internal abstract class DelegatingStore : IStore
         public IReadOnlyList<StoreChunk> Chunks(Family family) => snapshot.Chunks(family);
 
         public virtual void Dispose() => snapshot.Dispose();
+
+        protected virtual void OnRead(Family family)
+        {
+        }
     }
 }

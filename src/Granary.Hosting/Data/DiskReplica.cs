@@ -27,7 +27,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     public DataDirectory Directory => directory;
 
     /// <summary>The block cache of the named stores; null for the default store.</summary>
-    public SharedBlockCache? SharedBlocks { get; init; }
+    public BlockCache? SharedBlocks { get; init; }
 
     /// <summary>The replica, once it is open.</summary>
     public Replica? Replica { get; private set; }

@@ -19,7 +19,7 @@ internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnost
         new(Path.GetFullPath(Options.EffectiveDataDirectory), TimeProvider.System, Diagnostics.Loggers.CreateLogger<DiskSpace>());
 
     /// <inheritdoc cref="DiskReplica.SharedBlocks"/>
-    public SharedBlockCache? SharedBlocks { get; init; }
+    public BlockCache? SharedBlocks { get; init; }
 
     /// <summary>Whether the silo may have other grains than Granary's. They do not follow the leader, and leave only a dead silo.</summary>
     public bool FailsOverGrains => ConfigureSilo is not null || Options.ListenOrleansUrl is not null || Options.EnableGrainDashboard;

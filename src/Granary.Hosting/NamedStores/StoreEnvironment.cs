@@ -18,7 +18,7 @@ internal sealed class StoreEnvironment(ServerContext server, PeerNetwork network
     private const int ThreadsPerReplica = 32;
     private const int FilesPerReplica = 256;
 
-    private readonly Lazy<SharedBlockCache> _blocks = new(() => new SharedBlockCache(server.Options.StoreMemoryBytes));
+    private readonly Lazy<BlockCache> _blocks = new(() => new BlockCache(server.Options.StoreMemoryBytes));
     private bool _isDisposed;
 
     public ServerContext Server => server;
@@ -30,7 +30,7 @@ internal sealed class StoreEnvironment(ServerContext server, PeerNetwork network
     /// <summary>The process's services, which include those of the default store.</summary>
     public IServiceProvider Services => services;
 
-    public SharedBlockCache Blocks => _blocks.Value;
+    public BlockCache Blocks => _blocks.Value;
 
     public StoreDirectories Directories { get; } = new(server.Options, server.Diagnostics.Loggers.CreateLogger<StoreDirectories>());
 

@@ -277,7 +277,7 @@ public sealed class Replica : IDisposable
             _content = new StoreContent(state.CompactedRevision) { HasPredecessor = true };
             Quotas.Reset(state.Limits);
             Sizes.Reset();
-            _views.Replace(state);
+            _views.ReplaceContent(state);
             _waiters.OnPublished();
         }
 

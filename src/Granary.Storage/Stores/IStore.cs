@@ -1,4 +1,5 @@
 using Granary.Mvcc.Evaluation;
+using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Stores;
 
@@ -45,6 +46,9 @@ public interface IStore : IDisposable
 
     /// <summary>Why the store rejects all writes until it is opened again, or null. A full disk is no such failure.</summary>
     string? Failure => null;
+
+    /// <summary>Memory for past versions that a reader will need again; null if the store's own lookups are as fast.</summary>
+    VersionCache? Versions => null;
 
     /// <summary>The store's current statistics.</summary>
     StoreStatistics Statistics { get; }

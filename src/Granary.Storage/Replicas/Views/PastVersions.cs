@@ -37,15 +37,6 @@ internal static class PastVersions
     public static KeyValue? ReadPutAt(IStoreSnapshot snapshot, ByteString key, long revision) =>
         Read(snapshot, key, revision, static (keyValue, revision) => keyValue.ModRevision == revision);
 
-    /// <summary>Reads a version that is stored in a history entry whose key is known, which needs no cursor; otherwise null.</summary>
-    /// <param name="snapshot">The state of the store.</param>
-    /// <param name="key">The key.</param>
-    /// <param name="oldest">The mod revision in the entry's key.</param>
-    /// <param name="modRevision">That of the version.</param>
-    public static KeyValue? ReadInHistory(IStoreSnapshot snapshot, ByteString key, long oldest, long modRevision) =>
-        snapshot.Read(Family.History, HistoryKey.Of(key.Span, oldest), (key, modRevision), static (stored, wanted) =>
-            KeyValueCodec.ReadIfAt(HistoryEntry.Read(stored).KeyValue, wanted.key, wanted.modRevision));
-
     /// <summary>Copies the stored bytes of a version to <paramref name="target"/>.</summary>
     /// <param name="snapshot">The state of the store.</param>
     /// <param name="keyValue">The location of the version.</param>

@@ -15,6 +15,7 @@ internal sealed class PublishedViews : IDisposable
     private readonly QuotaCounters _quotas;
     private readonly StorageMetrics _metrics;
     private readonly Action _onViewFreed;
+    private EventVersions _versions;
     private int _openCount;
     private volatile ReplicaView _current;
     private volatile bool _isDisposed;
@@ -25,6 +26,7 @@ internal sealed class PublishedViews : IDisposable
         _counts = counts;
         _quotas = quotas;
         _metrics = metrics;
+        _versions = new EventVersions(store.Versions);
         _onViewFreed = () => Interlocked.Decrement(ref _openCount);
         _current = Open(state);
     }
@@ -57,6 +59,13 @@ internal sealed class PublishedViews : IDisposable
         before.Dispose();
     }
 
+    /// <summary>Like <see cref="Replace"/>, after the store was filled from a copy, whose history may differ.</summary>
+    public void ReplaceContent(ReplicaState state)
+    {
+        _versions = new EventVersions(_store.Versions);
+        Replace(state);
+    }
+
     public void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(_isDisposed, this);
 
     public void Dispose()
@@ -68,6 +77,6 @@ internal sealed class PublishedViews : IDisposable
     private ReplicaView Open(ReplicaState state)
     {
         Interlocked.Increment(ref _openCount);
-        return new ReplicaView(_store.Snapshot(), state, _counts, _quotas, _metrics, _onViewFreed);
+        return new ReplicaView(_store.Snapshot(), state, _counts, _quotas, _versions, _metrics, _onViewFreed);
     }
 }

@@ -28,17 +28,26 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     private readonly IStoreSnapshot _snapshot;
     private readonly KeyCounts _counts;
     private readonly QuotaCounters _quotas;
+    private readonly EventVersions _versions;
     private readonly Action _onFreed;
     private int _holders = 1;
 
     // Kept because a large revision is read in many chunks.
     private Predicate<StoredEvent>? _isFinalAtCompaction;
 
-    internal ReplicaView(IStoreSnapshot snapshot, ReplicaState state, KeyCounts counts, QuotaCounters quotas, StorageMetrics metrics, Action onFreed)
+    internal ReplicaView(
+        IStoreSnapshot snapshot,
+        ReplicaState state,
+        KeyCounts counts,
+        QuotaCounters quotas,
+        EventVersions versions,
+        StorageMetrics metrics,
+        Action onFreed)
     {
         _snapshot = snapshot;
         _counts = counts;
         _quotas = quotas;
+        _versions = versions;
         _onFreed = onFreed;
         State = state;
         Metrics = metrics;
@@ -252,14 +261,15 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     public Event ReadEvent(in StoredEvent change, bool withPrevious, long? readable = null)
     {
         var key = change.ChangedKey;
-        var keyValue = change.IsDelete ? new KeyValue { Key = key, ModRevision = change.Revision } : ReadPut(change);
+        var cached = withPrevious ? _versions.FindCachedPrevious(change) : null;
+        var keyValue = change.IsDelete ? new KeyValue { Key = key, ModRevision = change.Revision } : ReadPut(change, withPrevious);
         var message = new Event { Type = change.IsDelete ? Event.Types.EventType.Delete : Event.Types.EventType.Put, Kv = keyValue };
         var isCreate = !change.IsDelete && keyValue.CreateRevision == change.Revision;
         if (withPrevious && change.PreviousModRevision != 0 && !isCreate && change.Revision - 1 >= (readable ?? CompactedRevision))
         {
             message.PrevKv = change.PreviousModRevision == change.Revision
                 ? Find(key, change.Revision - 1)
-                : ReadPrevious(change) ?? FindPutAt(key, change.PreviousModRevision) ?? throw Missing(change.PreviousModRevision);
+                : cached ?? ReadPrevious(change) ?? FindPutAt(key, change.PreviousModRevision) ?? throw Missing(change.PreviousModRevision);
         }
 
         return message;
@@ -362,13 +372,12 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         _snapshot.Read(Family.Latest, key.Span, (key, modRevision), static (stored, wanted) =>
             KeyValueCodec.ReadIfAt(LatestEntry.KeyValueOf(stored), wanted.key, wanted.modRevision));
 
-    private KeyValue ReadPut(in StoredEvent change)
+    private KeyValue ReadPut(in StoredEvent change, bool isNeededAgain)
     {
         // After a large version or none, a new version chain starts. If this version is large too, it is alone in its history entry.
         // History comes first, because its filters make a miss cheap, whereas an uncached current version would be read whole.
-        var (key, revision) = (change.ChangedKey, change.Revision);
-        var inHistory = change.HasPrevious ? null : PastVersions.ReadInHistory(_snapshot, key, oldest: revision, revision);
-        return inHistory ?? FindPutAt(key, revision) ?? throw Missing(revision);
+        var inHistory = change.HasPrevious ? null : _versions.ReadPut(_snapshot, change, isNeededAgain);
+        return inHistory ?? FindPutAt(change.ChangedKey, change.Revision) ?? throw Missing(change.Revision);
     }
 
     /// <summary>The superseded version that is stored with an event, or in the history entry that it names; otherwise null.</summary>
@@ -381,8 +390,6 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
                 KeyValueCodec.Read(StoredEvent.ReadPrevious(stored), key));
         }
 
-        return change.HistoryRevision == 0
-            ? null
-            : PastVersions.ReadInHistory(_snapshot, key, change.HistoryRevision, change.PreviousModRevision);
+        return EventVersions.ReadPrevious(_snapshot, change);
     }
 }

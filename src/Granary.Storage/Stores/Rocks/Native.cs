@@ -385,9 +385,6 @@ internal static unsafe partial class Native
     public static partial void rocksdb_options_set_blob_file_size(nint options, ulong bytes);
 
     [LibraryImport(Library)]
-    public static partial void rocksdb_options_set_blob_cache(nint options, nint cache);
-
-    [LibraryImport(Library)]
     public static partial void rocksdb_options_set_memtable_whole_key_filtering(nint options, byte isEnabled);
 
     [LibraryImport(Library)]

@@ -139,10 +139,9 @@ internal sealed unsafe class RocksSetup : IDisposable
         {
             Native.rocksdb_options_set_level0_file_num_compaction_trigger(options, HistoryFilesOnTop);
 
-            // A watcher that catches up looks up each large version twice: for its own event, and as the previous version of the next.
+            // A watcher that catches up looks up each large version here, and most of them are in files.
             Native.rocksdb_options_set_memtable_whole_key_filtering(options, 1);
             Native.rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MemtableFilterRatio);
-            Native.rocksdb_options_set_blob_cache(options, _memory.Blocks);
         }
 
         if (BlobFiles.Families.Contains(family))
@@ -176,7 +175,7 @@ internal sealed unsafe class RocksSetup : IDisposable
     private nint Table(Family family)
     {
         var table = Native.rocksdb_block_based_options_create();
-        Native.rocksdb_block_based_options_set_block_cache(table, _memory.Blocks);
+        Native.rocksdb_block_based_options_set_block_cache(table, _memory.Blocks.Handle);
         Native.rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
         Native.rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
         Native.rocksdb_block_based_options_set_block_size(table, family is Family.Latest ? SmallBlockBytes : BlockBytes);

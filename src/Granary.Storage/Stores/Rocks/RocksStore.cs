@@ -63,6 +63,8 @@ public sealed unsafe partial class RocksStore : IStore
     /// <summary>Signaled by writes, flushes, rewrites and misses of the value cache.</summary>
     public StoreActivity Activity { get; } = new();
 
+    public VersionCache? Versions => _memory.Blocks.Versions;
+
     internal RocksStoreOptions Options { get; }
 
     /// <summary>The native database.</summary>

@@ -62,10 +62,10 @@ public sealed record RocksStoreOptions
     public long BlockCacheBytes { get; init; } = DefaultMemoryBytes - (DefaultMemoryBytes / 3);
 
     /// <summary>Replaces the store's own block cache. It must not be disposed of while the store is open.</summary>
-    public SharedBlockCache? SharedBlocks { get; init; }
+    public BlockCache? SharedBlocks { get; init; }
 
     /// <summary>Returns the sizes for one of many stores in a process. Its memtables and its value cache grow with its data.</summary>
-    public RocksStoreOptions AmongMany(SharedBlockCache blocks) => this with
+    public RocksStoreOptions AmongMany(BlockCache blocks) => this with
     {
         SharedBlocks = blocks,
         TableBytes = Math.Min(TableBytes, 256 << 10),

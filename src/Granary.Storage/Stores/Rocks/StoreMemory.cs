@@ -19,15 +19,14 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
 
     private const long MinGarbageBytes = 1 << 20;
 
-    private long _blockBytes = options.BlockCacheBytes;
-
     /// <summary>RocksDB's handle of the budget of all memtables, at which it flushes them.</summary>
     public nint Memtables { get; } = Native.rocksdb_write_buffer_manager_create((nuint)options.MemtableBytes, allowsStall: 0);
 
-    /// <summary>RocksDB's handle of the block cache.</summary>
-    public nint Blocks { get; } = options.SharedBlocks?.Handle ?? Native.rocksdb_cache_create_lru((nuint)options.BlockCacheBytes);
+    public BlockCache Blocks { get; } = options.SharedBlocks ?? new BlockCache(options.BlockCacheBytes);
 
     public ValueCache? Values { get; } = options.ValueCacheBytes > 0 ? new ValueCache(options.ValueCacheBytes) : null;
+
+    private BlockCache? OwnBlocks => options.SharedBlocks is null ? Blocks : null;
 
     /// <summary>Sets the budget of the memtables, within its limits.</summary>
     public void FitMemtables(double wantedBytes) => Native.rocksdb_write_buffer_manager_set_buffer_size(
@@ -37,8 +36,7 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
     public bool FitCaches(double liveBytes, long maxExtraBytes)
     {
         // Only reads fill the block cache, so its capacity costs nothing until it is needed.
-        _blockBytes = Capacity(options.BlockCacheBytes, BlocksPerLiveByte);
-        ResizeBlocks(_blockBytes);
+        OwnBlocks?.Resize(Capacity(options.BlockCacheBytes, BlocksPerLiveByte));
         if (Values is not { CapacityBytes: var current })
         {
             return false;
@@ -61,8 +59,7 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
     /// <summary>Releases what the caches hold beyond the needs of the current data. Their capacities stay.</summary>
     public void Trim(double liveBytes)
     {
-        ResizeBlocks(Math.Min(_blockBytes, MinGarbageBytes + (liveBytes * BlocksPerLiveByte)));
-        ResizeBlocks(_blockBytes);
+        OwnBlocks?.Trim(MinGarbageBytes + (long)(liveBytes * BlocksPerLiveByte));
         if (Values is not null && Values.GarbageBytes > Math.Max(MinGarbageBytes, Values.LiveBytes / 2))
         {
             Values.Resize(Values.CapacityBytes);
@@ -73,17 +70,6 @@ internal sealed class StoreMemory(RocksStoreOptions options) : IDisposable
     {
         Native.rocksdb_write_buffer_manager_destroy(Memtables);
         Values?.Dispose();
-        if (options.SharedBlocks is null)
-        {
-            Native.rocksdb_cache_destroy(Blocks);
-        }
-    }
-
-    private void ResizeBlocks(double bytes)
-    {
-        if (options.SharedBlocks is null)
-        {
-            Native.rocksdb_cache_set_capacity(Blocks, (nuint)bytes);
-        }
+        OwnBlocks?.Dispose();
     }
 }

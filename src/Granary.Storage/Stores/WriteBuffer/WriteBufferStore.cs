@@ -92,6 +92,8 @@ public sealed class WriteBufferStore : IStore
 
     public string? Failure => _store.Failure;
 
+    public VersionCache? Versions => _store.Versions;
+
     public StoreStatistics Statistics
     {
         get
