@@ -161,7 +161,7 @@ public sealed partial class ServerProcessTests
     private static Task<T> Retry<T>(Func<Task<T>> call)
     {
         var (delay, start) = (TimeSpan.FromMilliseconds(100), TimeProvider.System.GetTimestamp());
-        return new Replication.Backoff(delay, delay).Retry<T, GranaryException>(
+        return new Platform.Backoff(delay, delay).Retry<T, GranaryException>(
             call, _ => TimeProvider.System.GetElapsedTime(start) < Extended, TimeProvider.System, Cancellation);
     }
 
