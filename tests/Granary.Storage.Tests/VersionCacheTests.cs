@@ -24,19 +24,32 @@ public sealed class VersionCacheTests : IDisposable
     public void Dispose() => _blocks.Dispose();
 
     [Fact]
-    public void An_event_with_its_previous_version_takes_one_lookup_in_history()
+    public void An_event_with_its_previous_version_takes_one_lookup_also_for_watchers_at_different_positions()
     {
+        const int Events = 100;
+        const int Distance = 30;
         var store = new CountingStore(_blocks.Versions);
         using var replica = new Replica(store);
         var history = new History(replica);
-        for (var i = 0; i < 100; i++)
+        for (var i = 0; i < Events + Distance; i++)
         {
-            history.Write(Put(key: i % 10, content: i, Large));
+            history.Write(Put(key: i % 5, content: i, Large));
         }
 
-        history.MustTellEventsAlike();
+        for (var i = 0; i < Events + Distance; i++)
+        {
+            EventAt(replica, 2 + i);
+            if (i >= Distance)
+            {
+                EventAt(replica, 2 + i - Distance);
+            }
+        }
 
-        Assert.Equal(100, store.HistoryLookups);
+        Assert.Equal((2 * Events) + Distance, store.HistoryLookups);
+
+        // Each watcher has used one entry for each key.
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.InRange(CapacityBytes - _blocks.BlockBytes, 10 * Large, 11 * Large);
     }
 
     // The keys exceed the cache, the samples share it, and each reading finds the entries of the one before.
@@ -77,21 +90,26 @@ public sealed class VersionCacheTests : IDisposable
     }
 
     [Fact]
-    public void The_cache_takes_its_memory_from_the_block_cache_until_it_is_idle()
+    public void The_cache_takes_its_memory_from_the_block_cache_until_it_is_hardly_used()
     {
         for (var round = 0; round < 2; round++)
         {
             for (var key = 0; key < 100; key++)
             {
-                _blocks.Versions.Put(owner: 1, NumberedValues.Key(key), new byte[Large]);
+                _blocks.Versions.Put(owner: 1, NumberedValues.Key(key), modRevision: 1, end: 2, new byte[Large]);
                 _time.Advance(TimeSpan.FromSeconds(1));
             }
 
             Assert.InRange(_blocks.BlockBytes, CapacityBytes / 4, CapacityBytes / 3);
 
-            _time.Advance(TimeSpan.FromSeconds(5));
+            for (var second = 0; second < 5; second++)
+            {
+                _blocks.Versions.Put(owner: 1, "rare"u8, modRevision: 1, end: 2, new byte[100]);
+                _time.Advance(TimeSpan.FromSeconds(1));
+            }
+
             Assert.Equal(CapacityBytes, _blocks.BlockBytes);
-            Assert.Null(_blocks.Versions.Read(owner: 1, NumberedValues.Key(99), 0, static (_, _) => string.Empty));
+            Assert.Null(_blocks.Versions.Read(owner: 1, NumberedValues.Key(99), end: 2, state: 0, static (_, _) => string.Empty));
         }
     }
 

@@ -22,10 +22,11 @@ internal sealed class EventVersions(VersionCache? cache)
         var state = (Key: change.ChangedKey, change.Revision, Cache: isNeededAgain ? cache : null, Owner: _owner);
         return snapshot.Read(Family.History, HistoryKey.Of(change.ChangedKey.Span, change.Revision), state, static (stored, state) =>
         {
-            var version = KeyValueCodec.ReadIfAt(HistoryEntry.Read(stored).KeyValue, state.Key, state.Revision);
+            var entry = HistoryEntry.Read(stored);
+            var version = KeyValueCodec.ReadIfAt(entry.KeyValue, state.Key, state.Revision);
             if (version is not null)
             {
-                state.Cache?.Put(state.Owner, state.Key.Span, stored);
+                state.Cache?.Put(state.Owner, state.Key.Span, state.Revision, entry.End, stored);
             }
 
             return version;
@@ -34,7 +35,7 @@ internal sealed class EventVersions(VersionCache? cache)
 
     /// <summary>The version that a change has superseded, if it is cached. The change's <see cref="ReadPut"/> replaces it there.</summary>
     public KeyValue? FindCachedPrevious(in StoredEvent change) => IsPreviousInHistory(change)
-        ? cache?.Read(_owner, change.ChangedKey.Span, change, DecodePrevious)
+        ? cache?.Read(_owner, change.ChangedKey.Span, change.Revision, change, DecodePrevious)
         : null;
 
     /// <summary>The version that a change has superseded, if it is in the history entry that the change names; otherwise null.</summary>

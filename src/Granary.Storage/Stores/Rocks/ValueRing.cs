@@ -162,6 +162,17 @@ internal sealed unsafe class ValueRing
         }
     }
 
+    /// <summary>Gives an entry another hash, without moving its bytes.</summary>
+    public void Rehash(int hash, ReadOnlySpan<byte> key, int newHash)
+    {
+        var entry = Find(hash, key);
+        if (entry is not null)
+        {
+            Unlink(entry);
+            Link(entry, newHash, key);
+        }
+    }
+
     public void Clear()
     {
         Array.Clear(_buckets);
