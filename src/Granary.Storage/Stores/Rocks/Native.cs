@@ -364,6 +364,12 @@ internal static unsafe partial class Native
     public static partial void rocksdb_block_based_options_set_index_type(nint table, int type);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_block_based_options_set_data_block_index_type(nint table, int type);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_block_based_options_set_block_restart_interval(nint table, int entries);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_block_based_options_set_metadata_block_size(nint table, ulong bytes);
 
     [LibraryImport(Library)]

@@ -18,10 +18,14 @@ internal sealed unsafe class RocksSetup : IDisposable
     private const int WarningsOnly = 2;
     private const int Lz4 = 4;
     private const int IndexInPartitions = 2;
+    private const int BlocksWithHashIndex = 1;
 
     // A point lookup reads a whole block for one key-value.
     private const nuint SmallBlockBytes = 4 << 10;
     private const nuint BlockBytes = 8 << 10;
+
+    // A lookup decodes up to this many entries of a block. RocksDB's default is 16.
+    private const int HistoryEntriesPerRestart = 4;
 
     // The size of an index or filter partition.
     private const ulong PartitionBytes = 32 << 10;
@@ -174,17 +178,24 @@ internal sealed unsafe class RocksSetup : IDisposable
     /// <summary>The table file options of a family. All families share one block cache.</summary>
     private nint Table(Family family)
     {
+        var servesLookups = family is Family.Latest or Family.History;
         var table = Native.rocksdb_block_based_options_create();
         Native.rocksdb_block_based_options_set_block_cache(table, _memory.Blocks.Handle);
         Native.rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
         Native.rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
-        Native.rocksdb_block_based_options_set_block_size(table, family is Family.Latest ? SmallBlockBytes : BlockBytes);
+        Native.rocksdb_block_based_options_set_block_size(table, servesLookups ? SmallBlockBytes : BlockBytes);
+        if (family is Family.History)
+        {
+            // The entries are short references to blobs, so a block has many to search.
+            Native.rocksdb_block_based_options_set_data_block_index_type(table, BlocksWithHashIndex);
+            Native.rocksdb_block_based_options_set_block_restart_interval(table, HistoryEntriesPerRestart);
+        }
 
         // Partition the index and the filter. As single blocks, those of a file with very many keys exceed a cache shard, and every lookup would read them
         // again.
         Native.rocksdb_block_based_options_set_index_type(table, IndexInPartitions);
         Native.rocksdb_block_based_options_set_metadata_block_size(table, PartitionBytes);
-        if (family is Family.Latest or Family.History)
+        if (servesLookups)
         {
             Native.rocksdb_block_based_options_set_filter_policy(table, Native.rocksdb_filterpolicy_create_bloom_full(10));
             Native.rocksdb_block_based_options_set_partition_filters(table, 1);
