@@ -15,6 +15,9 @@ internal sealed class NoisyNeighbor(StoresOptions options, Report report, Cancel
     // It outlasts the burst that a limit allows.
     private static readonly TimeSpan Warmup = TimeSpan.FromSeconds(2);
 
+    // A new cluster has slower writes at first, which would inflate the figure that all others are compared with.
+    private static readonly TimeSpan SettlingTime = TimeSpan.FromSeconds(15);
+
     // The floods that leave the most background work come last.
     private static readonly Flood?[] Cases = [null, Flood.Lists, Flood.Watchers, Flood.Puts, Flood.LargeValues];
 
@@ -72,6 +75,7 @@ internal sealed class NoisyNeighbor(StoresOptions options, Report report, Cancel
             await ((GranaryFleet)fleet).Set(store: 1, cap);
         }
 
+        await QuietTenant.Measure(quiet, SettlingTime, stop);
         List<Result> results = [];
         foreach (var flood in Cases)
         {
