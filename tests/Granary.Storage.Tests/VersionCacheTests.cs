@@ -4,6 +4,7 @@ using Granary.Protos;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
+using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
 using Granary.TestSupport;
 using Microsoft.Extensions.Time.Testing;
@@ -119,6 +120,18 @@ public sealed class VersionCacheTests : IDisposable
         using var place = new StorePlace(onDisk: true);
         using var store = place.Open();
         Assert.NotNull(store.Versions);
+    }
+
+    [Fact]
+    public void A_store_in_memory_shares_its_values_with_events_instead()
+    {
+        using var replica = new Replica(new MemoryStore());
+        var history = new History(replica);
+        history.Write(Put(key: 0, content: 1, Large));
+        history.Write(Put(key: 0, content: 2, Large));
+
+        history.MustTellEventsAlike();
+        Assert.True(EventAt(replica, revision: 2).Kv.Value.Span.Overlaps(EventAt(replica, revision: 3).PrevKv.Value.Span));
     }
 
     private static PutRequest Put(int key, int content, int bytes) =>

@@ -72,6 +72,9 @@ public interface IStoreSnapshot : IDisposable
     T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
         where T : class?;
 
+    /// <summary>The array that holds a key's value and never changes; null if the key is missing, or the store has no arrays.</summary>
+    byte[]? FindArray(Family family, ReadOnlySpan<byte> key) => null;
+
     /// <summary>Loads a key that will be read into memory, unless it is probably cached. May block on disk I/O.</summary>
     void Preload(Family family, ReadOnlySpan<byte> key)
     {

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Protos;
 using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
@@ -19,8 +20,14 @@ internal sealed class EventVersions(VersionCache? cache)
     /// <summary>The version that a change has put, if it is alone in its history entry; otherwise null.</summary>
     public KeyValue? ReadPut(IStoreSnapshot snapshot, in StoredEvent change, bool isNeededAgain)
     {
+        var historyKey = HistoryKey.Of(change.ChangedKey.Span, change.Revision);
+        if (snapshot.FindArray(Family.History, historyKey) is { } array)
+        {
+            return Share(array, change.ChangedKey, change.Revision);
+        }
+
         var state = (Key: change.ChangedKey, change.Revision, Cache: isNeededAgain ? cache : null, Owner: _owner);
-        return snapshot.Read(Family.History, HistoryKey.Of(change.ChangedKey.Span, change.Revision), state, static (stored, state) =>
+        return snapshot.Read(Family.History, historyKey, state, static (stored, state) =>
         {
             var entry = HistoryEntry.Read(stored);
             var version = KeyValueCodec.ReadIfAt(entry.KeyValue, state.Key, state.Revision);
@@ -39,9 +46,32 @@ internal sealed class EventVersions(VersionCache? cache)
         : null;
 
     /// <summary>The version that a change has superseded, if it is in the history entry that the change names; otherwise null.</summary>
-    public static KeyValue? ReadPrevious(IStoreSnapshot snapshot, in StoredEvent change) => IsPreviousInHistory(change)
-        ? snapshot.Read(Family.History, HistoryKey.Of(change.ChangedKey.Span, change.HistoryRevision), change, DecodePrevious)
-        : null;
+    public static KeyValue? ReadPrevious(IStoreSnapshot snapshot, in StoredEvent change)
+    {
+        if (!IsPreviousInHistory(change))
+        {
+            return null;
+        }
+
+        var historyKey = HistoryKey.Of(change.ChangedKey.Span, change.HistoryRevision);
+        return snapshot.FindArray(Family.History, historyKey) is { } array
+            ? Share(array, change.ChangedKey, change.PreviousModRevision)
+            : snapshot.Read(Family.History, historyKey, change, DecodePrevious);
+    }
+
+    // The value is the end of the entry. Copying it would make an event of the memory engine as expensive as its put.
+    private static KeyValue? Share(byte[] entry, ByteString key, long modRevision)
+    {
+        var stored = HistoryEntry.Read(entry).KeyValue;
+        if (stored.IsEmpty || KeyValueCodec.ReadModRevision(stored) != modRevision)
+        {
+            return null;
+        }
+
+        var version = KeyValueCodec.Read(stored, key, withValue: false);
+        version.Value = UnsafeByteOperations.UnsafeWrap(entry.AsMemory(entry.Length - KeyValueCodec.ValueLength(stored)));
+        return version;
+    }
 
     private static bool IsPreviousInHistory(in StoredEvent change) => !change.HasPrevious && change.HistoryRevision != 0;
 

@@ -122,9 +122,10 @@ public sealed class MemoryStore : IStore
     {
         public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
             where T : class? =>
-            families[(int)family].TryGetValue(new Entry(key.ToArray(), null), out var found) && found.Value is not null
-                ? reader(found.Value, state)
-                : null;
+            FindArray(family, key) is { } value ? reader(value, state) : null;
+
+        public byte[]? FindArray(Family family, ReadOnlySpan<byte> key) =>
+            families[(int)family].TryGetValue(new Entry(key.ToArray(), null), out var found) ? found.Value : null;
 
         public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) =>
             new Cursor(families[(int)family], start.ToArray(), end);
