@@ -76,7 +76,7 @@ internal sealed class CatchUpComparison(CompareOptions options, string engine, R
     public static async Task Watch(Connection connection, long first, long last, CancellationToken cancellationToken)
     {
         var all = ByteString.CopyFrom(0);
-        using var stream = connection.Watch.Watch(cancellationToken: cancellationToken);
+        using var stream = connection.WatchRevisions(cancellationToken);
         var create = new WatchCreateRequest { Key = all, RangeEnd = all, StartRevision = first, PrevKv = true };
         await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, cancellationToken);
         for (var next = first; next <= last;)

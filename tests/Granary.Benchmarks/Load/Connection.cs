@@ -57,6 +57,10 @@ internal sealed class Connection : IDisposable
     /// <summary>Opens another connection to the same server that uses little CPU and supports only unary calls.</summary>
     public DirectCalls Direct() => new(_endpoint, _credentials, _invoker);
 
+    /// <inheritdoc cref="RevisionWatch"/>
+    public AsyncDuplexStreamingCall<WatchRequest, WatchResponse> WatchRevisions(CancellationToken cancellationToken) =>
+        _invoker.AsyncDuplexStreamingCall(RevisionWatch.Method, host: null, new CallOptions(cancellationToken: cancellationToken));
+
     public void Dispose() => _channel.Dispose();
 
     /// <summary>Several connections to the same server.</summary>
