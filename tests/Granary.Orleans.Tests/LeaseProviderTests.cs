@@ -110,20 +110,29 @@ public sealed class LeaseProviderTests(BothServers servers)
         await using var client = new GranaryClient(options);
         await using var others = new GranaryClient(servers.Of(Product.Granary).Address);
         var leases = Provider(client);
-        var first = (await leases.Acquire(Category, [new LeaseRequest("1", Long)]))[0].AcquiredLease!;
+        var first = await AcquireWithRetries();
+        Assert.Equal(ResponseCode.OK, first.StatusCode);
         wire.Set(TcpProxy.Wire.Cut);
-        Assert.Equal(ResponseCode.TransientFailure, (await leases.Renew(Category, [first]))[0].StatusCode);
+        Assert.Equal(ResponseCode.TransientFailure, (await leases.Renew(Category, [first.AcquiredLease!]))[0].StatusCode);
         wire.Set(TcpProxy.Wire.Whole);
 
         Assert.Equal(ResponseCode.LeaseNotAvailable, (await Provider(others).Acquire(Category, [new LeaseRequest("1", Long)]))[0].StatusCode);
-        AcquireLeaseResult again = null!;
-        await Eventually.Holds(
-            "the store is reached again",
-            async () => (again = (await leases.Acquire(Category, [new LeaseRequest("1", Long)]))[0]).StatusCode != ResponseCode.TransientFailure,
-            Generous,
-            Cancellation);
-        Assert.Equal(ResponseCode.OK, again.StatusCode);
-        Assert.Equal(ResponseCode.LeaseNotAvailable, (await leases.Acquire(Category, [new LeaseRequest("1", Long)]))[0].StatusCode);
+        Assert.Equal(ResponseCode.OK, (await AcquireWithRetries()).StatusCode);
+        Assert.Equal(ResponseCode.LeaseNotAvailable, (await AcquireWithRetries()).StatusCode);
+
+        // On a busy machine, any call can exceed this client's short timeout.
+        async Task<AcquireLeaseResult> AcquireWithRetries()
+        {
+            AcquireLeaseResult result = null!;
+            await Eventually.Holds("the store responds", TryAcquire, Generous, Cancellation);
+            return result;
+
+            async Task<bool> TryAcquire()
+            {
+                result = (await leases.Acquire(Category, [new LeaseRequest("1", Long)]))[0];
+                return result.StatusCode != ResponseCode.TransientFailure;
+            }
+        }
     }
 
     private GranaryLeaseProvider Provider(GranaryClient client) => new(client, Options.Create(new ClusterOptions { ServiceId = _service }));
