@@ -338,7 +338,7 @@ internal static class CompareCommand
 
         // A JIT-compiled server uses more CPU in its first seconds. With 100 clients, compilation takes a quarter of a CPU for 15 seconds,
         // which the comparison should exclude.
-        Warmup = TimeSpan.FromSeconds(MeasuringCommand.IsNative ? 4 : 20),
+        Warmup = TimeSpan.FromSeconds(GranaryProgram.IsNative ? 4 : 20),
         Duration = TimeSpan.FromSeconds(5),
         RestartKeys = quick ? 200_000 : 1_000_000,
     };

@@ -9,8 +9,6 @@ internal static class MeasuringCommand
 {
     private const int InterruptedExitCode = 130;
 
-    public static bool IsNative => !File.Exists($"{GranaryProgram.UnderTest}.dll");
-
     /// <param name="name">The command's name.</param>
     /// <param name="description">The command's help text.</param>
     /// <param name="more">The command's own options.</param>
@@ -35,7 +33,7 @@ internal static class MeasuringCommand
             var given = parsed.GetValue(granary) ?? Environment.GetEnvironmentVariable(GranaryProgram.Variable);
             var program = Path.GetFullPath(string.IsNullOrEmpty(given) ? await Publish(cancellationToken) : given);
             Environment.SetEnvironmentVariable(GranaryProgram.Variable, program);
-            var build = IsNative ? "native" : "on the runtime";
+            var build = GranaryProgram.IsNative ? "native" : "on the runtime";
             Console.WriteLine($"Granary: {build}. {Environment.ProcessorCount} CPUs, shared by server and load generator.");
             var report = new Report(await Conditions.Now(build, cancellationToken), Console.Out, parsed.GetValue(json), parsed.GetValue(chart));
             report.Save();

@@ -44,8 +44,8 @@ internal static class KeyValueCodec
     }
 
     /// <summary>Returns null if nothing is stored, or a version with another mod revision.</summary>
-    public static KeyValue? ReadIfAt(ReadOnlySpan<byte> stored, ByteString key, long modRevision) =>
-        !stored.IsEmpty && ReadModRevision(stored) == modRevision ? Read(stored, key) : null;
+    public static KeyValue? ReadIfAt(ReadOnlySpan<byte> stored, ByteString key, long modRevision, bool withValue = true) =>
+        !stored.IsEmpty && ReadModRevision(stored) == modRevision ? Read(stored, key, withValue) : null;
 
     /// <summary>Reads the revision and sub-revision of the put.</summary>
     public static (long ModRevision, int Sub) ReadRevisions(ReadOnlySpan<byte> stored)

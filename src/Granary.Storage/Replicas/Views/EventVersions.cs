@@ -63,12 +63,11 @@ internal sealed class EventVersions(VersionCache? cache)
     private static KeyValue? Share(byte[] entry, ByteString key, long modRevision)
     {
         var stored = HistoryEntry.Read(entry).KeyValue;
-        if (stored.IsEmpty || KeyValueCodec.ReadModRevision(stored) != modRevision)
+        if (KeyValueCodec.ReadIfAt(stored, key, modRevision, withValue: false) is not { } version)
         {
             return null;
         }
 
-        var version = KeyValueCodec.Read(stored, key, withValue: false);
         version.Value = UnsafeByteOperations.UnsafeWrap(entry.AsMemory(entry.Length - KeyValueCodec.ValueLength(stored)));
         return version;
     }
