@@ -1,5 +1,6 @@
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
+using Granary.Storage.Stores.Caches;
 using Granary.Storage.Stores.Rocks;
 using Granary.Storage.Stores.WriteBuffer;
 using Microsoft.Extensions.Time.Testing;

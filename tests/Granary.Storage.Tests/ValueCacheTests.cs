@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using CsCheck;
 using Granary.Storage.Stores;
+using Granary.Storage.Stores.Caches;
 using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
 

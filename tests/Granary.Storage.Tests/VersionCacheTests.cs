@@ -4,6 +4,7 @@ using Granary.Protos;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
+using Granary.Storage.Stores.Caches;
 using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
 using Granary.TestSupport;

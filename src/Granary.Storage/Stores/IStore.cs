@@ -1,5 +1,5 @@
 using Granary.Mvcc.Evaluation;
-using Granary.Storage.Stores.Rocks;
+using Granary.Storage.Stores.Caches;
 
 namespace Granary.Storage.Stores;
 

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Protos;
 using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
-using Granary.Storage.Stores.Rocks;
+using Granary.Storage.Stores.Caches;
 
 namespace Granary.Storage.Replicas.Views;
 

@@ -1,3 +1,5 @@
+using Granary.Storage.Stores.Caches;
+
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>The block cache of one or several stores. Its memory is freed when it and all of them are closed.</summary>

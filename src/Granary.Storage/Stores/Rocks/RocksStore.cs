@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Granary.Platform;
+using Granary.Storage.Stores.Caches;
 
 namespace Granary.Storage.Stores.Rocks;
 

@@ -1,4 +1,5 @@
 using Granary.Storage.Scans;
+using Granary.Storage.Stores.Caches;
 
 namespace Granary.Storage.Stores.Rocks;
 

@@ -1,3 +1,5 @@
+using Granary.Storage.Stores.Caches;
+
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>Updates the database and its value cache together, and numbers these writes. Not thread-safe.</summary>

@@ -1,3 +1,5 @@
+using Granary.Storage.Stores.Caches;
+
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>Owns a store's value cache, block cache and memtable budget, and fits them to its data.</summary>

@@ -1,3 +1,4 @@
+using Granary.Storage.Stores.Caches;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Stores.WriteBuffer;

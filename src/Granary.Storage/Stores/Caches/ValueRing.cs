@@ -1,4 +1,4 @@
-namespace Granary.Storage.Stores.Rocks;
+namespace Granary.Storage.Stores.Caches;
 
 /// <summary>A key-value cache in a fixed-size ring buffer of native memory, with FIFO eviction. Not thread-safe.</summary>
 /// <remarks>

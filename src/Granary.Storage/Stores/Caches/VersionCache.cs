@@ -1,6 +1,6 @@
 using Granary.Mvcc.Keys;
 
-namespace Granary.Storage.Stores.Rocks;
+namespace Granary.Storage.Stores.Caches;
 
 /// <summary>Keeps past versions by owner, key and end revision, in native memory that it releases when idle. Thread-safe.</summary>
 /// <param name="capacityBytes">Returns the capacity, whenever the cache starts from empty.</param>

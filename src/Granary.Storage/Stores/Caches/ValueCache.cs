@@ -1,6 +1,6 @@
 using Granary.Mvcc.Keys;
 
-namespace Granary.Storage.Stores.Rocks;
+namespace Granary.Storage.Stores.Caches;
 
 /// <summary>
 /// A thread-safe cache of one family's current values in front of RocksDB, where a lookup takes ten times as long. Writes are numbered. An entry records the

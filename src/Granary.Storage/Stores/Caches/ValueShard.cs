@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 
-namespace Granary.Storage.Stores.Rocks;
+namespace Granary.Storage.Stores.Caches;
 
 /// <summary>One shard of a <see cref="ValueCache"/>. It owns a ring, which grows with its entries up to a limit.</summary>
 internal sealed unsafe class ValueShard : IDisposable
