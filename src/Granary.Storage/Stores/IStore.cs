@@ -72,9 +72,6 @@ public interface IStoreSnapshot : IDisposable
     T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
         where T : class?;
 
-    /// <summary>The array that holds a key's value and never changes; null if the key is missing, or the store has no arrays.</summary>
-    byte[]? FindArray(Family family, ReadOnlySpan<byte> key) => null;
-
     /// <summary>Loads a key that will be read into memory, unless it is probably cached. May block on disk I/O.</summary>
     void Preload(Family family, ReadOnlySpan<byte> key)
     {
@@ -91,6 +88,13 @@ public interface IStoreSnapshot : IDisposable
 
     /// <summary>The approximate chunks of a family, in any order, for callers that scan several parts concurrently.</summary>
     IReadOnlyList<StoreChunk> Chunks(Family family);
+}
+
+/// <summary>A snapshot that keeps each value in an array that never changes, so a reader may share it.</summary>
+internal interface IArraySnapshot : IStoreSnapshot
+{
+    /// <summary>The value of a key; null if the key does not exist.</summary>
+    byte[]? FindArray(Family family, ReadOnlySpan<byte> key);
 }
 
 /// <summary>Iterates over a family in key order. The spans are valid until the next move.</summary>

@@ -21,9 +21,9 @@ internal sealed class EventVersions(VersionCache? cache)
     public KeyValue? ReadPut(IStoreSnapshot snapshot, in StoredEvent change, bool isNeededAgain)
     {
         var historyKey = HistoryKey.Of(change.ChangedKey.Span, change.Revision);
-        if (snapshot.FindArray(Family.History, historyKey) is { } array)
+        if (snapshot is IArraySnapshot arrays)
         {
-            return Share(array, change.ChangedKey, change.Revision);
+            return Share(arrays, historyKey, change.ChangedKey, change.Revision);
         }
 
         var state = (Key: change.ChangedKey, change.Revision, Cache: isNeededAgain ? cache : null, Owner: _owner);
@@ -54,14 +54,19 @@ internal sealed class EventVersions(VersionCache? cache)
         }
 
         var historyKey = HistoryKey.Of(change.ChangedKey.Span, change.HistoryRevision);
-        return snapshot.FindArray(Family.History, historyKey) is { } array
-            ? Share(array, change.ChangedKey, change.PreviousModRevision)
+        return snapshot is IArraySnapshot arrays
+            ? Share(arrays, historyKey, change.ChangedKey, change.PreviousModRevision)
             : snapshot.Read(Family.History, historyKey, change, DecodePrevious);
     }
 
     // The value is the end of the entry. Copying it would make an event of the memory engine as expensive as its put.
-    private static KeyValue? Share(byte[] entry, ByteString key, long modRevision)
+    private static KeyValue? Share(IArraySnapshot snapshot, ReadOnlySpan<byte> historyKey, ByteString key, long modRevision)
     {
+        if (snapshot.FindArray(Family.History, historyKey) is not { } entry)
+        {
+            return null;
+        }
+
         var stored = HistoryEntry.Read(entry).KeyValue;
         if (KeyValueCodec.ReadIfAt(stored, key, modRevision, withValue: false) is not { } version)
         {

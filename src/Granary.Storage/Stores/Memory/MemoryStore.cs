@@ -118,7 +118,7 @@ public sealed class MemoryStore : IStore
         public void Dispose() => Changes.Clear();
     }
 
-    private sealed class View(ImmutableSortedSet<Entry>[] families) : IStoreSnapshot
+    private sealed class View(ImmutableSortedSet<Entry>[] families) : IArraySnapshot
     {
         public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
             where T : class? =>
