@@ -55,9 +55,18 @@ internal sealed unsafe class ValueShard : IDisposable
         var wanted = ((2 * neededBytes / PageBytes) + 1) * PageBytes;
         var capacity = wanted > MaxGrowingBytes ? _limit : (int)Math.Min(wanted, _limit);
         var memory = NativeMemory.Alloc((nuint)capacity);
-        var ring = new ValueRing((nint)memory, capacity) { MaxEntryBytes = Math.Min(MaxEntryBytes, capacity / 2) };
-        Ring?.CopyTo(ring);
-        Ring = ring;
+        try
+        {
+            var ring = new ValueRing((nint)memory, capacity) { MaxEntryBytes = Math.Min(MaxEntryBytes, capacity / 2) };
+            Ring?.CopyTo(ring);
+            Ring = ring;
+        }
+        catch (OutOfMemoryException)
+        {
+            NativeMemory.Free(memory);
+            throw;
+        }
+
         NativeMemory.Free(_memory);
         _memory = memory;
     }
