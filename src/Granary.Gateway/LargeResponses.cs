@@ -21,7 +21,6 @@ internal static class LargeResponses
     private const int MaxFlushBytes = 2 << 20;
 
     private static readonly TimeSpan SlowFlush = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);
 
     /// <summary>Writes a whole response body.</summary>
     /// <exception cref="OperationCanceledException">The client has disconnected, or was disconnected.</exception>
@@ -45,7 +44,7 @@ internal static class LargeResponses
             }
 
             var start = time.GetTimestamp();
-            if (!await Flush(writer, http))
+            if (!await Flush(writer, http, time))
             {
                 return;
             }
@@ -56,19 +55,20 @@ internal static class LargeResponses
 
         if (unflushedBytes > 0)
         {
-            await Flush(writer, http);
+            await Flush(writer, http, time);
         }
     }
 
     // Returns false if the client accepts no more data. A client that takes long is disconnected if other responses are waiting for memory.
-    private static async Task<bool> Flush(PipeWriter writer, HttpContext http)
+    private static async Task<bool> Flush(PipeWriter writer, HttpContext http, TimeProvider time)
     {
         var flushing = writer.FlushAsync(http.RequestAborted).AsTask();
         while (!flushing.IsCompleted)
         {
-            await ((Task)flushing).WaitAsync(WaitTimeout, http.RequestAborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)flushing).WaitAsync(ResponseBudget.StallTimeout, time, http.RequestAborted)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             http.RequestAborted.ThrowIfCancellationRequested();
-            if (!flushing.IsCompleted && http.RequestServices.GetRequiredService<ResponseBudget>().WaitingCount > 0)
+            if (!flushing.IsCompleted && http.RequestServices.GetRequiredService<ResponseBudget>().IsContended)
             {
                 http.Abort();
                 throw new OperationCanceledException("The client is not reading its response while other large responses wait for memory.");

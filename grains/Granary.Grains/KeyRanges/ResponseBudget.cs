@@ -21,6 +21,10 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     // A page waits for the thread pool much longer than it reads, and is far smaller than an unlimited response may be.
     private const int PagesPerResponse = 8;
 
+    /// <summary>A client that takes this long for a part of its response loses the call, if other responses wait for memory.</summary>
+    /// <remarks>It must stay below the shortest request timeout, ten seconds, or the waiting calls would time out first.</remarks>
+    public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(7);
+
     // This store's part of the silo's figures.
     private long _bytes;
     private int _reading;
@@ -41,6 +45,18 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
             lock (Silo.Gate)
             {
                 return _waiting;
+            }
+        }
+    }
+
+    /// <summary>Whether a response of any store waits for memory that this store's responses could release.</summary>
+    public bool IsContended
+    {
+        get
+        {
+            lock (Silo.Gate)
+            {
+                return _waiting > 0 || (Silo.Waiting.Count > 0 && Silo.Bytes >= maxBytes);
             }
         }
     }

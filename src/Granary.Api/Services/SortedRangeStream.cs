@@ -8,8 +8,6 @@ namespace Granary.Api.Services;
 /// <remarks>etcd sorts each chunk by itself, and so repeats and skips keys from the second chunk on.</remarks>
 internal sealed class SortedRangeStream(ResponseBudget budget, ApiOptions options)
 {
-    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
-
     public async Task Send(RangeResponse whole, IResponseStream<RangeStreamResponse> target, CancellationToken cancellationToken)
     {
         var chunk = new RangeResponse();
@@ -37,8 +35,9 @@ internal sealed class SortedRangeStream(ResponseBudget budget, ApiOptions option
         var writing = target.Write(new RangeStreamResponse { RangeResponse = chunk }, flush: true, stalled.Token);
         while (!writing.IsCompleted)
         {
-            await writing.WaitAsync(StallTimeout, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!writing.IsCompleted && budget.WaitingCount > 0)
+            await writing.WaitAsync(ResponseBudget.StallTimeout, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!writing.IsCompleted && budget.IsContended)
             {
                 await stalled.CancelAsync();
             }

@@ -71,6 +71,27 @@ public sealed class ResponseBudgetTests
         await waiting;
     }
 
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(2, true)]
+    public void Another_stores_response_contends_only_for_the_whole_budget(int heldMebibytes, bool isContended)
+    {
+        var silo = new ResponseBudget(8 * Small, maxReading: 10);
+        var other = silo.ForStore();
+        using var half = new ResponseReservation(other);
+        using var held = new ResponseReservation(silo);
+        Assert.True(half.TryTake() && held.TryTake());
+        half.GrowTo(2 * Small);
+        held.GrowTo(heldMebibytes * Small);
+        Assert.False(silo.IsContended);
+
+        using var waiting = new ResponseReservation(other);
+        Assert.False(waiting.Take(Cancellation).IsCompleted);
+
+        Assert.True(other.IsContended);
+        Assert.Equal(isContended, silo.IsContended);
+    }
+
     [Fact]
     public async Task A_named_store_gets_half_of_the_scan_slots()
     {

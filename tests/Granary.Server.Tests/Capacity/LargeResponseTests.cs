@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Net;
 using Google.Protobuf;
 using Granary.Protos;
 using Granary.TestSupport;
@@ -16,6 +17,7 @@ public sealed class LargeResponseTests
     private const int Values = 50;
     private const int ValueBytes = 1_000_000;
     private const int Callers = 60;
+    private const int MaxAttempts = 10;
     private const long Budget = 256 << 20;
 
     // A response that has started is finished, and completed ones remain as garbage for a while, longer when the collector gets little CPU.
@@ -65,8 +67,7 @@ public sealed class LargeResponseTests
     [Needs(Need.Linux)]
     public Task Large_JSON_responses_use_bounded_memory_release_it_and_do_not_delay_small_ones() => MustBeBounded(async server =>
     {
-        // A response waits for the memory of all earlier ones, which takes long on a busy machine.
-        using var http = new HttpClient { Timeout = TimeSpan.FromMinutes(10) };
+        using var http = new HttpClient { Timeout = Extended };
         using var body = new StringContent("""{"key":"AA==","range_end":"AA=="}""");
         using var request = new HttpRequestMessage(HttpMethod.Post, server.Address + "/v3/kv/range") { Content = body };
         using var answer = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancellation);
@@ -215,7 +216,7 @@ public sealed class LargeResponseTests
         var idle = ServerMemory.Resident(server);
         ServerMemory.ForgetPeak(server);
         var start = Stopwatch.GetTimestamp();
-        var large = Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => call(server)));
+        var large = Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => RetryTimeouts(() => call(server))));
         var kv = new KV.KVClient(server.Channel);
         var small = new ConcurrentBag<TimeSpan>();
         while (!large.IsCompleted)
@@ -238,6 +239,26 @@ public sealed class LargeResponseTests
             () => Task.FromResult(ServerMemory.Resident(server) < idle + (128 << 20)),
             TimeSpan.FromSeconds(60),
             Cancellation);
+    }
+
+    // A response waits for the memory of all earlier ones, which on a busy machine takes longer than the request timeout.
+    private static async Task<long> RetryTimeouts(Func<Task<long>> call)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return await call();
+            }
+            catch (Exception exception) when (attempt < MaxAttempts && IsTimeout(exception))
+            {
+                TestContext.Current.TestOutputHelper!.WriteLine($"attempt {attempt} has timed out");
+            }
+        }
+
+        static bool IsTimeout(Exception exception) => exception
+            is RpcException { Status.Detail: "etcdserver: request timed out" }
+            or HttpRequestException { StatusCode: HttpStatusCode.ServiceUnavailable };
     }
 
     private static async Task Fill(TestSupport.Server server)

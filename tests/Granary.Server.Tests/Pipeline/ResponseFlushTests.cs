@@ -1,8 +1,11 @@
 using System.Buffers;
+using System.IO.Pipelines;
 using Granary.Gateway;
 using Granary.Grains.KeyRanges;
 using Granary.Hosting.GrpcTransport;
+using Granary.Replication.Engines;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Server.Tests.Pipeline;
@@ -35,6 +38,25 @@ public sealed class ResponseFlushTests
         Assert.True(content.AsSpan().SequenceEqual(client.ToArray()));
         Assert.InRange(client.Flushes.Count, 1, BodyBytes / LargeResponses.BufferBytes);
         Assert.InRange(client.Flushes.Max(), 1, 2 << 20);
+    }
+
+    [Fact]
+    public async Task A_client_that_does_not_read_loses_its_call_before_a_waiting_response_times_out()
+    {
+        var cancellation = TestContext.Current.CancellationToken;
+        var budget = new ResponseBudget(BodyBytes, maxReading: 1);
+        using var held = new ResponseReservation(budget);
+        using var waiting = new ResponseReservation(budget);
+        held.Reserve(BodyBytes);
+        Assert.False(waiting.Take(cancellation).IsCompleted);
+        await using var services = new ServiceCollection().AddSingleton(budget).BuildServiceProvider();
+        var time = new FakeTimeProvider();
+        var sending = LargeResponses.Write([NewContent()], new Pipe().Writer, new DefaultHttpContext { RequestServices = services }, time);
+
+        var shortestTimeout = new ClusterTimes { ElectionTimeout = TimeSpan.Zero }.ClientRequestTimeout;
+        time.Advance(shortestTimeout - TimeSpan.FromSeconds(1));
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => sending.WaitAsync(Generous, cancellation));
     }
 
     private static byte[] NewContent()
