@@ -15,6 +15,9 @@ public interface ILeadership
     /// <summary>Whether this member is a learner, which follows but never becomes the leader.</summary>
     bool IsLearner { get; }
 
+    /// <summary>Whether this member has failed, so that its replica applies no further records.</summary>
+    bool HasFailed { get; }
+
     /// <summary>The most recent known leader.</summary>
     Leader Leader { get; }
 

@@ -14,6 +14,8 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 
     public bool IsLearner => engine.IsLearner && !Leader.IsLocal;
 
+    public bool HasFailed => roles.Failure is not null;
+
     public Leader Leader => known.Leader;
 
     public bool IsLeaderAlive =>
@@ -34,7 +36,7 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
         {
             // A process that was paused has not read the heartbeats yet, so every call waits briefly.
             var hasWaited = BootClock.Instance.GetElapsedTime(start) >= 2 * times.HeartbeatInterval;
-            if ((hasWaited && IsFailoverOverdue) || roles.Failure is not null || cancellationToken.IsCancellationRequested)
+            if ((hasWaited && IsFailoverOverdue) || HasFailed || cancellationToken.IsCancellationRequested)
             {
                 return false;
             }
@@ -75,7 +77,7 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
                 return leader;
             }
 
-            EtcdException.ThrowIf(roles.Failure is null ? null : EtcdError.Stopped);
+            EtcdException.ThrowIf(HasFailed ? EtcdError.Stopped : null);
             await changed.WaitAsync(cancellationToken);
         }
     }

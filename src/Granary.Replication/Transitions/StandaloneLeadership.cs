@@ -26,6 +26,8 @@ public sealed class StandaloneLeadership : ILeadership, IDisposable
 
     public bool IsLearner => false;
 
+    public bool HasFailed => _cluster?.HasFailed ?? _log.Failure is not null;
+
     public Leader Leader
     {
         get

@@ -18,6 +18,8 @@ internal sealed class ScriptedRoles(Scheduler scheduler, ulong id, Replica repli
 
     public bool IsLearner => false;
 
+    public bool HasFailed { get; set; }
+
     public Leader Leader { get; private set; } = new(0, 0, 0, "", IsLocal: false, CancellationToken.None);
 
     public bool IsLeaderAlive { get; set; }

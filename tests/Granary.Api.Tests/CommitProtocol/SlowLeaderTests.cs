@@ -69,9 +69,19 @@ public sealed class SlowLeaderTests
         Assert.InRange(_scheduler.Now, silentAt + Limit, silentAt + Limit + TimeSpan.FromSeconds(1));
     }
 
+    [Fact]
+    public async Task A_write_in_doubt_ends_when_its_member_fails()
+    {
+        var failure = await Assert.ThrowsAsync<EtcdException>(
+            () => Write(fenceLatency: LongLatency, latency: LongLatency, memberFailsAt: Latency));
+        Assert.True(failure.OutcomeUnknown);
+        Assert.InRange(_scheduler.Now, Latency, Latency + TimeSpan.FromSeconds(1));
+    }
+
     // Runs one write at a follower to its end, in virtual time. Without a fence's latency, the connection is not suspect.
     private Task<long> Write(
-        TimeSpan? fenceLatency, EtcdError? error = null, TimeSpan? latency = null, bool isLong = false, TimeSpan? leaderSilentAt = null)
+        TimeSpan? fenceLatency, EtcdError? error = null, TimeSpan? latency = null, bool isLong = false, TimeSpan? leaderSilentAt = null,
+        TimeSpan? memberFailsAt = null)
     {
         _scheduler.Heal();
         var scenario = new Scenario(_scheduler);
@@ -96,6 +106,7 @@ public sealed class SlowLeaderTests
         {
             Assert.True(_scheduler.Now < 2 * LongLatency, "The write does not end.");
             follower.Roles.IsLeaderAlive &= !(_scheduler.Now >= leaderSilentAt);
+            follower.Roles.HasFailed = _scheduler.Now >= memberFailsAt;
             if (!_scheduler.RunStep())
             {
                 _scheduler.Advance(SimulatedMember.PollInterval);

@@ -11,6 +11,8 @@ internal sealed class FixedLeadership(bool isLeader) : ILeadership
 
     public bool IsLearner => false;
 
+    public bool HasFailed => false;
+
     public Leader Leader { get; private set; } =
         new(AppliedLog.Founding.Term, AppliedLog.Founding.LeaderId, AppliedLog.Founding.MemberId, "", isLeader, CancellationToken.None);
 

@@ -10,6 +10,8 @@ internal sealed class ScriptedLeadership(ILeadership real) : ILeadership
 {
     public bool IsLearner { get; set; }
 
+    public bool HasFailed => real.HasFailed;
+
     public bool LogsOrigins { get; set; }
 
     public bool IsLeaderAlive { get; set; } = true;

@@ -154,6 +154,7 @@ internal sealed class ExactlyOnceWrites(
                 case WriteOutcome.Pending when isFenced:
                     Interlocked.Increment(ref _fenced);
                     throw new RetryException(RetryReason.LeaderUnavailable);
+                case WriteOutcome.Pending when leadership.HasFailed:
                 case WriteOutcome.Unknown:
                     throw UnknownOutcome();
             }
