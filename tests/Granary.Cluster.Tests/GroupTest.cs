@@ -75,9 +75,11 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
         return group;
     }
 
-    protected static Task AwaitCurrentVersion(MemberGroup group) => Task.WhenAll(group.Servers.Select(server => Eventually.Holds(
+    protected static Task AwaitCurrentVersion(MemberGroup group) => AwaitVersion(group, NextRelease.Version - 1);
+
+    protected static Task AwaitVersion(MemberGroup group, int version) => Task.WhenAll(group.Servers.Select(server => Eventually.Holds(
         "it knows the version",
-        async () => await RaftGroup.Metric(server, "granary_cluster_version", Cancellation) >= NextRelease.Version - 1,
+        async () => await RaftGroup.Metric(server, "granary_cluster_version", Cancellation) >= version,
         Generous,
         Cancellation)));
 
