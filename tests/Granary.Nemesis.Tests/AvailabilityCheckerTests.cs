@@ -128,6 +128,16 @@ public sealed class AvailabilityCheckerTests
     }
 
     [Fact]
+    public void The_leaders_time_for_long_work_adds_to_the_wait_of_a_member_that_catches_up()
+    {
+        var revocation = Written(20, 39) with { Operation = new Operation.Revoke(1) };
+        Assert.True(IsJustified(revocation, Of("a", CatchingUp, 19, 33)));
+        Assert.False(IsJustified(revocation, Of("b", CatchingUp, 19, 33)));
+        Assert.False(IsJustified(Written(20, 39), Of("a", CatchingUp, 19, 33)));
+        Assert.False(IsJustified(Written(20, 45) with { Operation = revocation.Operation }, Of("a", CatchingUp, 19, 33)));
+    }
+
+    [Fact]
     public void A_member_that_has_just_served_a_write_must_wait_for_the_next_leader()
     {
         var refused = Failed(21, "etcdserver: no leader");

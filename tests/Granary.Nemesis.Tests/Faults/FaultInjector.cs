@@ -68,6 +68,8 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
     /// <summary>Restarts the members that are down, and reports those that have exited without a reason.</summary>
     public async Task Repair(CancellationToken cancellationToken)
     {
+        await Eventually.Holds(
+            "failed members have exited", () => Task.FromResult(!Group.Servers.Any(outages.IsExiting)), Generous, cancellationToken);
         foreach (var server in Group.Servers.Where(server => !server.IsRunning && !outages.IsDown(server)))
         {
             journal.Report($"{server.Endpoint} has exited by itself: {server.Log.TrimEnd().Split('\n')[^1]}");

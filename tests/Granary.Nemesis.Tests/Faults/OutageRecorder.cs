@@ -15,6 +15,8 @@ internal sealed partial class OutageRecorder
     private readonly ConcurrentQueue<Outage> _ended = new();
     private readonly ConcurrentDictionary<Server, TimeSpan> _downSince = new();
     private readonly ConcurrentDictionary<(Server, string? Store), TimeSpan> _receivingSince = new();
+    private readonly ConcurrentDictionary<(Server, string? Store), TimeSpan> _loadingSince = new();
+    private readonly ConcurrentDictionary<Server, bool> _isExiting = new();
     private int _snapshotLoads;
 
     public OutageRecorder(MemberGroup group, Journal journal)
@@ -40,6 +42,9 @@ internal sealed partial class OutageRecorder
     /// <summary>Whether a fault has ended the member, or has given it a reason to exit.</summary>
     public bool IsDown(Server server) => _downSince.ContainsKey(server);
 
+    /// <summary>Whether the member has failed because its disk is full, and still runs.</summary>
+    public bool IsExiting(Server server) => server.IsRunning && _isExiting.GetValueOrDefault(server);
+
     /// <summary>Records an outage of some members for the duration of a fault.</summary>
     public async Task During(OutageKind kind, IEnumerable<Server> servers, Func<Task> fault, OutageCause cause = default)
     {
@@ -56,6 +61,7 @@ internal sealed partial class OutageRecorder
         var store = StorePrefix().Match(line) is { Success: true } prefix ? prefix.Groups[1].Value : null;
         if (Server.IsReadyLine(line) && _downSince.TryRemove(server, out var since))
         {
+            _isExiting[server] = false;
             End(server, OutageKind.Down, since);
         }
         else if (Says("This member is the leader") || Says("Became the leader"))
@@ -66,19 +72,31 @@ internal sealed partial class OutageRecorder
         {
             _receivingSince.TryAdd((server, store), _journal.Now);
         }
+        else if (Says("Loading the snapshot") && Says(": 0 chunks"))
+        {
+            _loadingSince[(server, store)] = _journal.Now;
+        }
         else if (Says("Loaded the snapshot") || Says("Loaded the base snapshot"))
         {
             Interlocked.Increment(ref _snapshotLoads);
-            _ended.Enqueue(new(server.Endpoint, OutageKind.Snapshot, _journal.Now, _journal.Now) { Store = store });
+
+            // The writes fail when the load starts.
+            var start = _loadingSince.TryRemove((server, store), out var loading) ? loading : _journal.Now;
+            _ended.Enqueue(new(server.Endpoint, OutageKind.Snapshot, start, _journal.Now) { Store = store });
             if (_receivingSince.TryRemove((server, store), out var firstChunk))
             {
                 _ended.Enqueue(Outage.CatchingUp(server.Endpoint, firstChunk, _journal.Now) with { Store = store });
             }
         }
-        else if ((store is null && Says("can no longer use the log") && Says("is full"))
-            || (_isPostgres && Says("which the log no longer contains")))
+        else if (store is null && Says("can no longer use the log") && Says("is full"))
         {
-            // It exits if it must lead without disk space, and restarts its server if its next record was dropped.
+            // It exits if it must lead without disk space.
+            _downSince.TryAdd(server, _journal.Now - LogDelay);
+            _isExiting[server] = true;
+        }
+        else if (_isPostgres && Says("which the log no longer contains"))
+        {
+            // It restarts its server if its next record was dropped.
             _downSince.TryAdd(server, _journal.Now - LogDelay);
         }
 

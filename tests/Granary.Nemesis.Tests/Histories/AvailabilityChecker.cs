@@ -14,6 +14,9 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
     // A member refuses a call that requires a leader only after three election timeouts without one.
     private static readonly TimeSpan WithoutLeader = TimeSpan.FromSeconds(2);
 
+    // The request timeout does not count this time.
+    private static readonly TimeSpan LeaderTimeForLongWork = TimeSpan.FromSeconds(7);
+
     private readonly List<Call> _writes =
         [.. history.Calls.Where(static call => call is { Operation: Operation.Write, Answer.HasSucceeded: true })];
 
@@ -48,10 +51,17 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
     }
 
     private bool IsLate(Call call) => call.Finished - call.Start > Bounds.Call
-        && call.Finished - call.Start - health.PausedTime(call.Member, call.Start, call.Finished) > Bounds.Call
+        && call.Finished - call.Start - health.PausedTime(call.Member, call.Start, call.Finished) > LimitOf(call)
         && !(IsLongWork(call) && health.WasAnyDiskSlow(call.Start, call.Finished));
 
-    // The server's clock stops while a live leader works on these, and the load's are so small that only a disk can delay them.
+    // Long work can use almost its whole timeout before it reaches the leader.
+    private TimeSpan LimitOf(Call call)
+    {
+        var mayHaveArrivedLate = call.Failure is null && health.MayHaveWaited(call.Member, call.Start, call.Finished);
+        return IsLongWork(call) && mayHaveArrivedLate ? Bounds.Call + LeaderTimeForLongWork : Bounds.Call;
+    }
+
+    // The server's clock stops while a live leader works on these, and the load's are so small that only a disk delays them for long.
     private static bool IsLongWork(Call call) => call.Operation is Operation.Revoke or Operation.Delete { End: not null };
 
     private bool IsJustified(Call call, Failure failure) => failure.Kind switch
@@ -66,7 +76,7 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
         // A lock also waits for its holder.
         FailureKind.Timeout when call.Operation is Operation.Lock && failure.Code == StatusCode.DeadlineExceeded => true,
 
-        // The member reports a snapshot only after it has failed the writes.
+        // The member logs the start of a snapshot's load only after it has failed the writes.
         FailureKind.Timeout when call.Operation is not Operation.Read
             && health.Was(failure.Member, OutageKind.Snapshot, call.Start, failure.Time + Health.Recovery) => true,
         FailureKind.Timeout when failure.Time - call.Start >= RequestTimeout =>
