@@ -7,7 +7,7 @@ using Granary.TestSupport;
 namespace Granary.Benchmarks.Stores;
 
 /// <summary>Measures a quiet store alone and beside a flooding one: two etcd clusters, two named stores, and those with a cap.</summary>
-/// <remarks>Each tenant calls its store's leader. The capped run has a new cluster, without earlier floods' RocksDB work.</remarks>
+/// <remarks>Each tenant calls its store's leader. Each run has a new cluster, without earlier floods' RocksDB work.</remarks>
 internal sealed class NoisyNeighbor(StoresOptions options, Report report, CancellationToken stop)
 {
     private static readonly StoreSettings Cap = new() { MaxRequestsPerSecond = 500, MaxBytesPerSecond = 5_000_000 };
@@ -18,20 +18,34 @@ internal sealed class NoisyNeighbor(StoresOptions options, Report report, Cancel
     // A new cluster has slower writes at first, which would inflate the figure that all others are compared with.
     private static readonly TimeSpan SettlingTime = TimeSpan.FromSeconds(15);
 
-    // The floods that leave the most background work come last.
-    private static readonly Flood?[] Cases = [null, Flood.Lists, Flood.Watchers, Flood.Puts, Flood.LargeValues];
+    // After large files have been written and deleted, a virtual disk can stall every flush for hundreds of milliseconds.
+    // All subjects therefore finish the first pass before any of them receives large values.
+    private static readonly Flood?[][] Passes = [[null, Flood.Lists, Flood.Watchers, Flood.Puts], [null, Flood.LargeValues]];
 
     public async Task Run()
     {
-        var etcd = await Measure(Product.Etcd, cap: null);
-        var uncapped = await Measure(Product.Granary, cap: null);
-        var capped = await Measure(Product.Granary, Cap);
+        List<Result> etcd = [], uncapped = [], capped = [];
+        foreach (var floods in Passes)
+        {
+            // The capped run writes least, so it disturbs the next one least.
+            capped.AddRange(await Measure(Product.Granary, Cap, floods));
+            etcd.AddRange(await Measure(Product.Etcd, cap: null, floods));
+            uncapped.AddRange(await Measure(Product.Granary, cap: null, floods));
+        }
+
         Print(report.Table("A quiet store beside a flooding one"), etcd, uncapped);
         var table = report.Table("The same, with the neighbor capped at 500 requests and 5 MB a second", "uncapped", "capped");
         Print(table, uncapped, capped);
         var alone = capped[0];
         foreach (var flooded in capped.Skip(1))
         {
+            // Each pass has its own baseline.
+            if (flooded.Flood is null)
+            {
+                alone = flooded;
+                continue;
+            }
+
             var work = $"a quiet store {NameOf(flooded.Flood)}, capped";
             table.Targets.Add(new Target(work, "p99 of writes over alone", Better.Less, 2, flooded.Writes / alone.Writes));
             table.Targets.Add(new Target(work, "p99 of events over alone", Better.Less, 2, flooded.Events / alone.Events));
@@ -52,6 +66,7 @@ internal sealed class NoisyNeighbor(StoresOptions options, Report report, Cancel
             var name = NameOf(our.Flood);
             table.Row($"{name}: p99 of writes, ms", "F2", Better.Less, other.Writes, our.Writes);
             table.Row($"{name}: p99 of events, ms", "F2", Better.Less, other.Events, our.Events);
+            table.Row($"{name}: longest flush of an unrelated file, ms", "F1", Better.Neither, other.LongestFlush, our.LongestFlush);
             if (our.Flood is not null)
             {
                 table.Row($"{name}: the neighbor's requests per second", "N0", Better.More, other.Requests, our.Requests);
@@ -60,7 +75,7 @@ internal sealed class NoisyNeighbor(StoresOptions options, Report report, Cancel
         }
     }
 
-    private async Task<List<Result>> Measure(Product product, StoreSettings? cap)
+    private async Task<List<Result>> Measure(Product product, StoreSettings? cap, Flood?[] floods)
     {
         // The large values must not reach the quota, which would end their flood.
         string[] flags = [.. options.Flags, "--quota-backend-bytes=8000000000"];
@@ -77,22 +92,24 @@ internal sealed class NoisyNeighbor(StoresOptions options, Report report, Cancel
 
         await QuietTenant.Measure(quiet, SettlingTime, stop);
         List<Result> results = [];
-        foreach (var flood in Cases)
+        foreach (var flood in floods)
         {
             await using var clients = flood is null ? null : new FloodingClients(noisy, flood.Value);
             await QuietTenant.Measure(quiet, Warmup, stop);
             var before = clients?.Totals ?? default;
             var start = Stopwatch.GetTimestamp();
+            var probing = DiskProbe.LongestFlush(options.Duration, stop);
             var (writes, events) = await QuietTenant.Measure(quiet, options.Duration, stop);
             var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
             var after = clients?.Totals ?? default;
             var megabytes = (after.Bytes - before.Bytes) / 1e6;
-            results.Add(new Result(flood, writes, events, (after.Requests - before.Requests) / seconds, megabytes / seconds));
+            var requests = after.Requests - before.Requests;
+            results.Add(new Result(flood, writes, events, await probing, requests / seconds, megabytes / seconds));
             await Console.Error.WriteLineAsync($"{product}{(cap is null ? "" : ", capped")}, {NameOf(flood)}: p99 of {writes:F2} ms");
         }
 
         return results;
     }
 
-    private sealed record Result(Flood? Flood, double Writes, double Events, double Requests, double Megabytes);
+    private sealed record Result(Flood? Flood, double Writes, double Events, double LongestFlush, double Requests, double Megabytes);
 }
