@@ -125,7 +125,7 @@ public sealed class WatchTests
     [Fact]
     public async Task Shutdown_ends_every_stream_immediately_with_a_status()
     {
-        for (var round = 0; round < 25; round++)
+        for (var round = 0; round < Tier.Count(quick: 5, full: 25); round++)
         {
             var server = await InProcessServer.Start(Cancellation);
             using var channel = Channels.To("http://" + server.Channel.Target);
