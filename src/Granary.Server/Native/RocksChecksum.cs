@@ -6,7 +6,7 @@ namespace Granary.Server.Native;
 /// <summary>Replaces RocksDB's CRC-32C, which the packaged library computes in software, for every blob that it writes or reads.</summary>
 /// <remarks>
 /// The native server exports the function under RocksDB's name, and the dynamic linker prefers a program's symbol to a library's. On the
-/// .NET runtime, RocksDB uses its own function, with the same results.
+/// .NET runtime and on Arm, RocksDB uses its own function, with the same results.
 /// </remarks>
 internal static unsafe class RocksChecksum
 {

@@ -39,7 +39,8 @@ public sealed class RocksChecksumTests
 
         var bindings = Directory.GetFiles(server.Home, "bindings.*").SelectMany(File.ReadLines);
         var binding = bindings.First(static line => line.Contains(RocksChecksum.Symbol, StringComparison.Ordinal));
-        var provider = GranaryProgram.IsNative ? Path.GetFileName(GranaryProgram.UnderTest) : "librocksdb.so";
+        var isExported = GranaryProgram.IsNative && RuntimeInformation.OSArchitecture == Architecture.X64;
+        var provider = isExported ? Path.GetFileName(GranaryProgram.UnderTest) : "librocksdb.so";
         Assert.Matches($@"librocksdb\.so \[0\] to .*/{provider} \[0\]", binding);
     }
 }
