@@ -150,6 +150,26 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
         Assert.Single(hashes.Distinct());
     }
 
+    protected static async Task MakeLeader(MemberGroup group, Server successor)
+    {
+        var request = new MoveLeaderRequest { TargetID = (await StatusOf(successor)).Header.MemberId };
+        await Eventually.Holds("the leadership has moved", HasMoved, Generous, Cancellation);
+
+        async Task<bool> HasMoved()
+        {
+            var leader = await group.AwaitLeader(Generous, Cancellation);
+            if (leader != successor)
+            {
+                // A transfer can fail on a busy machine, and is then repeated.
+                var maintenance = new Maintenance.MaintenanceClient(leader.Channel);
+                var options = new CallOptions(deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
+                _ = await Record.ExceptionAsync(async () => await maintenance.MoveLeaderAsync(request, options));
+            }
+
+            return leader == successor;
+        }
+    }
+
     protected static Task Logs(Server server, string words) =>
         Eventually.Holds(
             $"the log has \"{words}\"",

@@ -143,22 +143,8 @@ public sealed class LastReleaseTests : RaftTest
 
     private static async Task MoveLeader(MemberGroup group, Server successor)
     {
-        var request = new MoveLeaderRequest { TargetID = (await StatusOf(successor)).Header.MemberId };
-        await Eventually.Holds("the leadership has moved", HasMoved, Generous, Cancellation);
+        await MakeLeader(group, successor);
         await Write(successor, "moved");
-
-        async Task<bool> HasMoved()
-        {
-            var leader = await group.AwaitLeader(Generous, Cancellation);
-            if (leader != successor)
-            {
-                // A transfer can fail on a busy machine, and is then repeated.
-                var maintenance = new Maintenance.MaintenanceClient(leader.Channel);
-                _ = await Record.ExceptionAsync(async () => await maintenance.MoveLeaderAsync(request, Options));
-            }
-
-            return leader == successor;
-        }
     }
 
     private static List<Server> Serving(MemberGroup group) =>

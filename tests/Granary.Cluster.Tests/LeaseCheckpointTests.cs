@@ -88,7 +88,7 @@ public sealed class LeaseCheckpointTests : GroupTest
         var (first, second) = (group.Servers[0], group.Servers[1]);
         await Grant(first, Renewed, TtlSeconds);
         await Upgrade(first);
-        await Etcdctl(await group.AwaitLeader(Generous, Cancellation), "move-leader", await IdOf(first));
+        await MakeLeader(group, first);
         await Eventually.Holds("rounds have passed", async () => await Remaining(second, Renewed) < TtlSeconds - 5, Generous, Cancellation);
         await Renew(second);
         await AssertEqualReplicas(first, second);

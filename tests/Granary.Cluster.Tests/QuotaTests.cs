@@ -24,7 +24,7 @@ public sealed class QuotaTests : GroupTest
         await small.StartAgain(Cancellation);
 
         await WriteMebibytes(small, "follower", 1);
-        await Etcdctl(await group.AwaitLeader(Generous, Cancellation), "move-leader", await IdOf(small));
+        await MakeLeader(group, small);
         await WriteMebibytes(small, "leader", 1);
 
         Assert.Equal(QuotaBytes, (await StatusOf(small)).DbSizeQuota);

@@ -172,11 +172,7 @@ public sealed class RaftFailoverTests : RaftTest
         var leader = group.Prepare(3)[0];
         leader.Flags.Add("--election-timeout=30000");
         await group.StartAll(Cancellation);
-        if (await group.AwaitLeader(Generous, Cancellation) is var first && first != leader)
-        {
-            await Etcdctl(first, "move-leader", await IdOf(leader));
-        }
-
+        await MakeLeader(group, leader);
         await Write(leader, "a", "old");
         Assert.Equal("old", await Read(leader, "a"));
         Assert.Same(leader, await group.Leader(Cancellation));
