@@ -13,7 +13,6 @@ public sealed class QuotaTests : GroupTest
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
     [Trait(Tier.Name, Tier.Full)]
-    [Needs(Need.Etcd)]
     public async Task The_largest_quota_of_the_voters_applies_even_at_a_leader_with_a_smaller_one(ClusterEngine engine)
     {
         var group = await StartThree(engine, Quota);

@@ -65,7 +65,7 @@ public sealed class RaftFailoverTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    [Needs(Need.Etcd, Need.Linux)]
+    [Needs(Need.Linux)]
     public async Task An_isolated_leader_serves_no_stale_read_and_returns_without_exiting()
     {
         // The dashboard's grains must fail over.
@@ -106,7 +106,7 @@ public sealed class RaftFailoverTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    [Needs(Need.Etcd, Need.Linux)]
+    [Needs(Need.Linux)]
     public async Task A_leader_that_is_paused_until_another_is_elected_has_lost_its_lease_and_continues_as_a_follower()
     {
         var (group, leader) = await FoundWithLingeringLeader("--leader-lease-reads");
@@ -126,7 +126,7 @@ public sealed class RaftFailoverTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    [Needs(Need.Etcd, Need.Linux)]
+    [Needs(Need.Linux)]
     public async Task The_leader_lease_ends_with_the_shorter_election_timeout_of_the_followers()
     {
         var (group, leader) = await FoundWithLingeringLeader("--leader-lease-reads");
