@@ -18,34 +18,25 @@ internal sealed class NoisyNeighbor(StoresOptions options, Report report, Cancel
     // A new cluster has slower writes at first, which would inflate the figure that all others are compared with.
     private static readonly TimeSpan SettlingTime = TimeSpan.FromSeconds(15);
 
-    // After large files have been written and deleted, a virtual disk can stall every flush for hundreds of milliseconds.
-    // All subjects therefore finish the first pass before any of them receives large values.
-    private static readonly Flood?[][] Passes = [[null, Flood.Lists, Flood.Watchers, Flood.Puts], [null, Flood.LargeValues]];
+    // A virtual disk can stall all flushes for up to a minute after a cluster has been deleted.
+    private static readonly TimeSpan DiskRecoveryTime = TimeSpan.FromSeconds(60);
+
+    // The floods that leave the most background work come last.
+    private static readonly Flood?[] Cases = [null, Flood.Lists, Flood.Watchers, Flood.Puts, Flood.LargeValues];
 
     public async Task Run()
     {
-        List<Result> etcd = [], uncapped = [], capped = [];
-        foreach (var floods in Passes)
-        {
-            // The capped run writes least, so it disturbs the next one least.
-            capped.AddRange(await Measure(Product.Granary, Cap, floods));
-            etcd.AddRange(await Measure(Product.Etcd, cap: null, floods));
-            uncapped.AddRange(await Measure(Product.Granary, cap: null, floods));
-        }
-
+        var etcd = await Measure(Product.Etcd, cap: null);
+        await LetDiskRecover();
+        var uncapped = await Measure(Product.Granary, cap: null);
+        await LetDiskRecover();
+        var capped = await Measure(Product.Granary, Cap);
         Print(report.Table("A quiet store beside a flooding one"), etcd, uncapped);
         var table = report.Table("The same, with the neighbor capped at 500 requests and 5 MB a second", "uncapped", "capped");
         Print(table, uncapped, capped);
         var alone = capped[0];
         foreach (var flooded in capped.Skip(1))
         {
-            // Each pass has its own baseline.
-            if (flooded.Flood is null)
-            {
-                alone = flooded;
-                continue;
-            }
-
             var work = $"a quiet store {NameOf(flooded.Flood)}, capped";
             table.Targets.Add(new Target(work, "p99 of writes over alone", Better.Less, 2, flooded.Writes / alone.Writes));
             table.Targets.Add(new Target(work, "p99 of events over alone", Better.Less, 2, flooded.Events / alone.Events));
@@ -75,7 +66,14 @@ internal sealed class NoisyNeighbor(StoresOptions options, Report report, Cancel
         }
     }
 
-    private async Task<List<Result>> Measure(Product product, StoreSettings? cap, Flood?[] floods)
+    private async Task LetDiskRecover()
+    {
+        await Console.Error.WriteLineAsync($"Waiting {DiskRecoveryTime.TotalSeconds} s for the disk to recover");
+        var longest = await DiskProbe.LongestFlush(DiskRecoveryTime, stop);
+        await Console.Error.WriteLineAsync($"Its longest flush without any server: {longest:F1} ms");
+    }
+
+    private async Task<List<Result>> Measure(Product product, StoreSettings? cap)
     {
         // The large values must not reach the quota, which would end their flood.
         string[] flags = [.. options.Flags, "--quota-backend-bytes=8000000000"];
@@ -92,7 +90,7 @@ internal sealed class NoisyNeighbor(StoresOptions options, Report report, Cancel
 
         await QuietTenant.Measure(quiet, SettlingTime, stop);
         List<Result> results = [];
-        foreach (var flood in floods)
+        foreach (var flood in Cases)
         {
             await using var clients = flood is null ? null : new FloodingClients(noisy, flood.Value);
             await QuietTenant.Measure(quiet, Warmup, stop);
