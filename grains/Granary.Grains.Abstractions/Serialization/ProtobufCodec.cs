@@ -3,6 +3,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using Google.Protobuf;
+using Granary.Protos;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Serialization;
 using Orleans.Serialization.Buffers;
@@ -14,13 +15,14 @@ using Orleans.Serialization.WireProtocol;
 namespace Granary.Grains.Serialization;
 
 /// <summary>
-/// Serializes protobuf messages and byte strings as arguments and results of grain calls. They are treated as immutable: inside a silo they
-/// pass by reference, and between silos in their own wire format.
+/// Serializes protobuf messages and byte strings as arguments and results of grain calls, in their own wire format. Inside a silo,
+/// Granary's messages are treated as immutable and pass by reference, and those of an embedding application are copied.
 /// </summary>
 [Alias("granary-protobuf")]
 public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, ITypeFilter
 {
     private static readonly Type CodecType = typeof(ProtobufCodec);
+    private static readonly Assembly OwnMessages = typeof(PutRequest).Assembly;
     private static readonly ConcurrentDictionary<Type, MessageParser> Parsers = new();
 
     public static IServiceCollection AddTo(IServiceCollection services)
@@ -39,7 +41,21 @@ public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, IType
     bool? ITypeFilter.IsTypeAllowed(Type type) => IsSupported(type) ? true : null;
 
     [return: NotNullIfNotNull(nameof(input))]
-    public object? DeepCopy(object? input, CopyContext context) => input;
+    public object? DeepCopy(object? input, CopyContext context)
+    {
+        if (input is not IMessage message || input.GetType().Assembly == OwnMessages)
+        {
+            return input;
+        }
+
+        if (!context.TryGetCopy(input, out object? copy))
+        {
+            copy = Parser(input.GetType()).ParseFrom(message.ToByteArray());
+            context.RecordCopy(input, copy);
+        }
+
+        return copy!;
+    }
 
     public void WriteField<TBufferWriter>(ref Writer<TBufferWriter> writer, uint fieldIdDelta, Type? expectedType, object? value)
         where TBufferWriter : IBufferWriter<byte>
