@@ -35,11 +35,13 @@ internal sealed partial class Diagnostics : IDisposable
     public void Dispose() => _services?.Dispose();
 
     /// <summary>Logs the warnings about the settings.</summary>
-    public void LogAdvisories(IEnumerable<string> advisories)
+    public void LogAdvisories(IEnumerable<string> advisories) => LogAdvisories(Logger, advisories);
+
+    public static void LogAdvisories(ILogger logger, IEnumerable<string> advisories)
     {
         foreach (var advisory in advisories)
         {
-            LogAdvisory(Logger, advisory);
+            LogAdvisory(logger, advisory);
         }
     }
 

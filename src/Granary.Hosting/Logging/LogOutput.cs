@@ -9,8 +9,8 @@ internal static class LogOutput
     public static void Configure(ILoggingBuilder logging, LogLevel level, LogFormat format)
     {
         logging.SetMinimumLevel(level);
-        logging.AddFilter("Orleans", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
-        logging.AddFilter("Microsoft", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
+        logging.AddLibraryFilter("Orleans", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error, others: level);
+        logging.AddLibraryFilter("Microsoft", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error, others: level);
 
         // They repeat an error every few seconds while a member is down, which the engine has reported.
         foreach (var category in (string[])["GrainCallCancellationManager", "GrainDirectory.ClientDirectory"])
@@ -19,7 +19,7 @@ internal static class LogOutput
         }
 
         // The gRPC library logs each client that cancels a stream, with a stack trace.
-        logging.AddFilter("Grpc", LogLevel.Critical);
+        logging.AddLibraryFilter("Grpc", LogLevel.Critical, others: level);
 
         // Their warnings do not apply here: server GC is off by choice, the watchdog's first check measures the machine's uptime, and HTTP/2 is served without TLS.
         foreach (var category in (string[])["Orleans.Runtime.Silo", "Orleans.Runtime.Watchdog", "Microsoft.AspNetCore.Server.Kestrel"])
@@ -28,7 +28,7 @@ internal static class LogOutput
         }
 
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
-        logging.AddFilter("Polly", LogLevel.Error);
+        logging.AddLibraryFilter("Polly", LogLevel.Error, others: level);
         if (level != LogLevel.Debug)
         {
             UnreachableSiloFilter.AddTo(logging.Services);
