@@ -55,6 +55,9 @@ public sealed record KeyRangeOptions
     /// <summary>The auto-compaction settings.</summary>
     public AutoCompactionOptions AutoCompaction { get; init; } = new();
 
+    /// <summary>The file in which periodic compaction keeps the ages of revisions; null for a store in memory.</summary>
+    public string? RevisionSampleFile { get; init; }
+
     /// <summary>Pause between two steps of a compaction.</summary>
     public TimeSpan CompactionSleepInterval { get; init; } = TimeSpan.FromMilliseconds(10);
 

@@ -3,6 +3,7 @@ using Granary.Grains.Placement;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Policies;
+using Granary.Platform;
 using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
@@ -17,13 +18,16 @@ namespace Granary.Grains.Maintenance;
 /// </summary>
 public sealed partial class AutoCompaction(
     Replica replica, ILeadership leadership, StoreGrainFactory grains, AutoCompactionOptions options, TimeProvider time,
-    ILogger<AutoCompaction> logger) : BackgroundService
+    KeyRangeOptions store, ILogger<AutoCompaction> logger) : BackgroundService
 {
     private const int SamplesPerInterval = 10;
 
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan LongestInterval = TimeSpan.FromHours(1);
+    private static readonly TimeSpan ShortestSaveInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RevisionInterval = TimeSpan.FromMinutes(5);
+
+    private readonly MessageThrottle _fileErrors = new(time, TimeSpan.FromMinutes(10));
 
     // The last revision that this service compacted to, so that an idle store is not compacted again.
     private long _compacted;
@@ -47,33 +51,58 @@ public sealed partial class AutoCompaction(
         }
     }
 
-    /// <summary>
-    /// Samples the revision several times per interval. Once the samples span a retention period, the oldest is the revision to compact to.
-    /// </summary>
+    /// <summary>Samples the revision several times per interval, and compacts to the latest one that is old enough.</summary>
     private async Task ByTime(CancellationToken stoppingToken)
     {
         var interval = options.RetentionPeriod < LongestInterval ? options.RetentionPeriod : LongestInterval;
         var pause = interval / SamplesPerInterval;
         pause = pause > ShortestPause ? pause : ShortestPause;
-        var samples = (int)Math.Ceiling(options.RetentionPeriod / pause);
-        var revisions = new Queue<long>();
-        var sinceLast = 0;
-        while (true)
+        var samples = new RevisionSamples(time);
+        UseSampleFile(path => samples.Load(path, replica.State.Revision));
+        var nextCompaction = TimeSpan.Zero;
+        var nextSave = TimeSpan.Zero;
+        while (!stoppingToken.IsCancellationRequested)
         {
-            revisions.Enqueue(replica.State.Revision);
-            if (revisions.Count > samples)
-            {
-                var revision = revisions.Dequeue();
-                sinceLast++;
+            var now = samples.Now;
+            samples.Add(replica.State.Revision, replica.State.CompactedRevision);
+            var revision = samples.LatestOlderThan(options.RetentionPeriod);
 
-                // Compact as soon as the first period is over, then once per interval. A failed compaction is retried at the next sample.
-                if (sinceLast == 1 || sinceLast > SamplesPerInterval)
-                {
-                    sinceLast = await Compact(revision) ? 1 : 0;
-                }
+            // A new leader compacts at its next sample, and so does one whose compaction has failed.
+            if (now >= nextCompaction && await Compact(revision))
+            {
+                nextCompaction = now + interval;
             }
 
-            await Task.Delay(pause, time, stoppingToken);
+            if (now >= nextSave)
+            {
+                UseSampleFile(samples.Save);
+                nextSave = now + ShortestSaveInterval;
+            }
+
+            await Task.Delay(pause, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        UseSampleFile(samples.Save);
+    }
+
+    // Compaction must continue without the file, above all on a full disk.
+    private void UseSampleFile(Action<string> use)
+    {
+        if (store.RevisionSampleFile is not { } path)
+        {
+            return;
+        }
+
+        try
+        {
+            use(path);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or FormatException)
+        {
+            if (_fileErrors.TryPass())
+            {
+                Log.SampleFileFailed(logger, path, exception.Message);
+            }
         }
     }
 
@@ -86,14 +115,14 @@ public sealed partial class AutoCompaction(
         }
     }
 
-    /// <summary>Compacts. Returns false if that failed and should be retried.</summary>
+    /// <summary>Returns whether it has compacted.</summary>
     private async Task<bool> Compact(long revision)
     {
         // In a cluster, only the leader compacts.
         var leader = leadership.Leader;
         if (!leader.IsLocal || revision <= 0 || revision <= Math.Max(_compacted, replica.State.CompactedRevision))
         {
-            return true;
+            return false;
         }
 
         try
@@ -123,5 +152,8 @@ public sealed partial class AutoCompaction(
 
         [LoggerMessage(2, LogLevel.Warning, "Automatic compaction to revision {Revision} failed and will be retried: {Reason}")]
         public static partial void Failed(ILogger logger, long revision, string reason);
+
+        [LoggerMessage(3, LogLevel.Warning, "Cannot use {Path}, so a restart delays compaction by up to one retention period: {Reason}")]
+        public static partial void SampleFileFailed(ILogger logger, string path, string reason);
     }
 }

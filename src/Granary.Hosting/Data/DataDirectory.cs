@@ -92,6 +92,10 @@ internal sealed class DataDirectory
     /// <summary>The directory that has a data directory for each replica of a named store.</summary>
     public static string NamedStoresIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), NamedStoresName);
 
+    /// <summary>The ages of the replica's revisions. In its folder, they are deleted with it, and earlier releases ignore them.</summary>
+    public static string RevisionSamplesIn(string path) =>
+        System.IO.Path.Combine(System.IO.Path.GetFullPath(path), StoreName, "revision-ages");
+
     /// <summary>The directory of the server's self-signed certificates.</summary>
     public static string CertificatesIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), CertificatesName);
 

@@ -1,4 +1,5 @@
 using Granary.Grains.KeyRanges;
+using Granary.Hosting.Data;
 using Granary.Settings;
 
 namespace Granary.Hosting.Stores;
@@ -13,6 +14,7 @@ internal static class GrainSettings
         CompactionBatchLimit = options.CompactionBatchLimit,
         CompactionSleepInterval = options.CompactionSleepInterval,
         AutoCompaction = options.AutoCompaction,
+        RevisionSampleFile = options.Engine == Engine.Memory ? null : DataDirectory.RevisionSamplesIn(options.EffectiveDataDirectory),
         LeaseCheckpoints = options.LeaseCheckpoints,
         Time = options.Time,
         Balancing = options.Balancing,

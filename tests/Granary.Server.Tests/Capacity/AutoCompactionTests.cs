@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Grains.KeyRanges;
 using Granary.Grains.Maintenance;
 using Granary.Grains.Placement;
 using Granary.Mvcc.Policies;
@@ -45,6 +46,33 @@ public sealed class AutoCompactionTests
         await compaction.StopAsync(Cancellation);
     }
 
+    [Theory]
+    [InlineData("")]
+    [InlineData("damaged")]
+    [InlineData("1000 99999999")]
+    public async Task Restarts_keep_the_ages_of_revisions_and_downtime_does_not_count(string formerContent)
+    {
+        await using var server = await InProcessServer.Start(Cancellation);
+        var file = Path.GetTempFileName();
+        await File.WriteAllTextAsync(file, formerContent, Cancellation);
+        var clock = new CountedTime();
+
+        // Each run is shorter than the pause between two samples.
+        for (var minutes = 0; minutes <= 60; minutes += 5)
+        {
+            Assert.Equal(-1, server.Replica.State.CompactedRevision);
+            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
+            using var compaction = Start(server, clock, new AutoCompactionOptions { RetentionPeriod = TimeSpan.FromHours(1) }, file);
+            await clock.FirstWait(compaction.StartAsync);
+            clock.Advance(TimeSpan.FromMinutes(5));
+            await compaction.StopAsync(Cancellation);
+            clock.Advance(TimeSpan.FromDays(1));
+        }
+
+        await Compacted(server, 2);
+        File.Delete(file);
+    }
+
     [Fact]
     public async Task By_number_the_last_revisions_stay()
     {
@@ -66,9 +94,9 @@ public sealed class AutoCompactionTests
         await compaction.StopAsync(Cancellation);
     }
 
-    private static AutoCompaction Start(InProcessServer server, TimeProvider clock, AutoCompactionOptions options) =>
+    private static AutoCompaction Start(InProcessServer server, TimeProvider clock, AutoCompactionOptions options, string? file = null) =>
         new(server.Replica, server.Services.GetRequiredService<ILeadership>(), server.Services.GetRequiredService<StoreGrainFactory>(),
-            options, clock, NullLogger<AutoCompaction>.Instance);
+            options, clock, new KeyRangeOptions { RevisionSampleFile = file }, NullLogger<AutoCompaction>.Instance);
 
     private static Task Compacted(InProcessServer server, long revision) => Eventually.Holds(
         $"it is compacted to {revision}",
