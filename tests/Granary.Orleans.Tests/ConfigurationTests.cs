@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Orleans;
+using Orleans.Storage;
 
 namespace Granary.Orleans.Tests;
 
@@ -31,6 +32,39 @@ public sealed class ConfigurationTests
         Assert.IsType<Reminders.GranaryReminderTable>(silo.Services.GetRequiredService<IReminderTable>());
         await client.StopAsync(Cancellation);
         await silo.StopAsync(Cancellation);
+    }
+
+    [Fact]
+    public async Task A_serializer_key_applies_to_writes_and_earlier_states_stay_readable()
+    {
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=memory");
+        await using var store = new GranaryClient(server.Address);
+
+        Assert.Equal((1, true), await AddOne(serializerKey: ""));
+        Assert.Equal((2, false), await AddOne("binary"));
+        Assert.Equal((3, false), await AddOne("binary"));
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => AddOne("absent"));
+        Assert.StartsWith("Orleans:GrainStorage:Default:SerializerKey is 'absent'", refusal.Message, StringComparison.Ordinal);
+
+        async Task<(long Count, bool IsJson)> AddOne(string serializerKey)
+        {
+            var builder = Builder($$"""
+                {
+                  "ConnectionStrings": { "granary": "{{server.Address}}" },
+                  "Orleans": {
+                    "Clustering": { "ProviderType": "Granary" },
+                    "GrainStorage": { "Default": { "ProviderType": "Granary", "SerializerKey": "{{serializerKey}}" } }
+                  }
+                }
+                """);
+            builder.Services.AddKeyedSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>("binary");
+            using var silo = builder.UseOrleans(static _ => { }).Build();
+            await silo.StartAsync(Cancellation);
+            var count = await silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("serialized").Add(1);
+            await silo.StopAsync(Cancellation);
+            var states = await store.RangeAsync(KeyRange.Prefix("orleans/default/storage/"), cancellationToken: Cancellation);
+            return (count, states.KeyValues.Single().Value.Span.StartsWith("""{"$id":"1","$type":"""u8));
+        }
     }
 
     [Fact]

@@ -175,7 +175,8 @@ public sealed class GrainStorageTests(BothServers servers)
         new GranaryGrainStorageOptions { PieceBytes = pieceBytes, GrainStorageSerializer = Serializer },
         client,
         Options.Create(new ClusterOptions { ServiceId = _service }),
-        Services.GetRequiredService<IActivatorProvider>());
+        Services.GetRequiredService<IActivatorProvider>(),
+        StoreFaultLog.None);
 
     [GenerateSerializer]
     internal sealed class Blob(byte[] bytes)

@@ -1,5 +1,7 @@
 using System.Net;
 using Granary.Orleans.Clustering;
+using Granary.Protos;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Configuration;
@@ -143,9 +145,37 @@ public sealed class MembershipTableTests(BothServers servers)
         await Assert.ThrowsAsync<GranaryException>(table.ReadAll);
     }
 
+    [Theory]
+    [InlineData(Product.Etcd)]
+    [InlineData(Product.Granary)]
+    public async Task A_missing_row_and_a_full_store_are_logged_with_their_remedies(Product product)
+    {
+        await using var server = await Server.Start(product, Cancellation);
+        await using var client = new GranaryClient(server.Address);
+        using var log = new RecordedLog();
+        using var loggers = new LoggerFactory([log]);
+        var faults = new StoreFaultLog(loggers.CreateLogger<StoreFaultLog>());
+        var table = new GranaryMembershipTable(client, Options.Create(new ClusterOptions()), faults);
+        var version = (await table.ReadAll()).Version.Next();
+        await table.InsertRow(Entry(1), version);
+        await table.UpdateIAmAlive(Entry(1));
+        Assert.Empty(log.Messages);
+
+        await client.DeleteAsync(KeyRange.Prefix("orleans/"), cancellationToken: Cancellation);
+        await table.UpdateIAmAlive(Entry(1));
+        Assert.Equal(1, log.CountOf("Stop all silos"));
+
+        var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 1 };
+        await new Maintenance.MaintenanceClient(server.Channel).AlarmAsync(alarm, cancellationToken: Cancellation);
+        await Assert.ThrowsAsync<GranaryException>(() => table.InsertRow(Entry(2), version));
+        await Assert.ThrowsAsync<GranaryException>(() => table.InsertRow(Entry(2), version));
+        Assert.Equal(1, log.CountOf("etcdctl alarm disarm"));
+    }
+
     private static async Task<GranaryMembershipTable> NewTable(GranaryClient client, string? clusterId = null)
     {
-        var table = new GranaryMembershipTable(client, Options.Create(new ClusterOptions { ClusterId = clusterId ?? Guid.NewGuid().ToString("N") }));
+        var cluster = Options.Create(new ClusterOptions { ClusterId = clusterId ?? Guid.NewGuid().ToString("N") });
+        var table = new GranaryMembershipTable(client, cluster, StoreFaultLog.None);
         await table.InitializeMembershipTable(tryInitTableVersion: true);
         await table.InitializeMembershipTable(tryInitTableVersion: true);
         return table;

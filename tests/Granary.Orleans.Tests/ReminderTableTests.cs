@@ -61,7 +61,7 @@ public sealed class ReminderTableTests(BothServers servers)
             (await table.ReadRows(GrainId.Create("test", "a"), Cancellation)).Reminders.Select(static one => one.ReminderName).Order());
         Assert.Equal(
             ["3"], (await table.ReadRows(GrainId.Create("test", "a/"), Cancellation)).Reminders.Select(static one => one.ReminderName));
-        var other = new GranaryReminderTable(client, Options.Create(new ClusterOptions { ServiceId = _service + "0" }));
+        var other = new GranaryReminderTable(client, Options.Create(new ClusterOptions { ServiceId = _service + "0" }), StoreFaultLog.None);
         Assert.Empty((await other.ReadRows(0, 0, Cancellation)).Reminders);
         await other.TestOnlyClearTable(Cancellation);
         Assert.Equal(4, (await table.ReadRows(0, 0, Cancellation)).Reminders.Count);
@@ -128,5 +128,6 @@ public sealed class ReminderTableTests(BothServers servers)
     private static ReminderEntry Reminder(GrainId grain, string name) =>
         new() { GrainId = grain, ReminderName = name, StartAt = DateTime.UtcNow, Period = TimeSpan.FromMinutes(1) };
 
-    private GranaryReminderTable Table(GranaryClient client) => new(client, Options.Create(new ClusterOptions { ServiceId = _service }));
+    private GranaryReminderTable Table(GranaryClient client) =>
+        new(client, Options.Create(new ClusterOptions { ServiceId = _service }), StoreFaultLog.None);
 }

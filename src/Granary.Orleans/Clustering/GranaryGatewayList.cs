@@ -9,7 +9,7 @@ namespace Granary.Orleans.Clustering;
 /// <summary>The silos that clients may connect to.</summary>
 internal sealed class GranaryGatewayList(IGranaryClient client, IOptions<ClusterOptions> cluster, IOptions<GatewayOptions> options) : IGatewayListProvider
 {
-    private readonly GranaryMembershipTable _table = new(client, cluster);
+    private readonly GranaryMembershipTable _table = new(client, cluster, StoreFaultLog.None);
 
     public TimeSpan MaxStaleness => options.Value.GatewayListRefreshPeriod;
 

@@ -11,7 +11,8 @@ namespace Granary.Orleans.Clustering;
 /// <summary>
 /// Orleans' membership table. A row and the table version always change together in one transaction. An ETag is a mod revision.
 /// </summary>
-internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<ClusterOptions> cluster) : IMembershipTable
+internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<ClusterOptions> cluster, StoreFaultLog faults)
+    : IMembershipTable
 {
     private readonly MembershipKeys _keys = new(cluster.Value.ClusterId);
 
@@ -78,19 +79,25 @@ internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<Clu
 
     public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, CancellationToken.None);
 
-    public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) => client.Txn()
-        .If(When.Exists(_keys.Row(entry.SiloAddress)))
-        .Then(Op.Put(_keys.IsAlive(entry.SiloAddress), entry.IAmAliveTime.ToString("O", CultureInfo.InvariantCulture)))
-        .CommitAsync(cancellationToken);
+    public async Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken)
+    {
+        var row = _keys.Row(entry.SiloAddress);
+        var heartbeat = Op.Put(_keys.IsAlive(entry.SiloAddress), entry.IAmAliveTime.ToString("O", CultureInfo.InvariantCulture));
+        var written = await faults.Observe(client.Txn().If(When.Exists(row)).Then(heartbeat).CommitAsync(cancellationToken));
+        if (!written.HasSucceeded)
+        {
+            faults.ReportMissingRow(row);
+        }
+    }
 
     private async Task<bool> Write(MembershipEntry entry, TableVersion version, Condition condition, CancellationToken cancellationToken)
     {
-        var written = await client.Txn()
+        var txn = client.Txn()
             .If(When.ModRevision(_keys.Version) == ETags.Revision(version.VersionEtag), condition)
             .Then(
                 Op.Put(_keys.Version, version.Version.ToString(CultureInfo.InvariantCulture)),
-                Op.Put(_keys.Row(entry.SiloAddress), MembershipRow.Encode(entry)))
-            .CommitAsync(cancellationToken);
+                Op.Put(_keys.Row(entry.SiloAddress), MembershipRow.Encode(entry)));
+        var written = await faults.Observe(txn.CommitAsync(cancellationToken));
         return written.HasSucceeded;
     }
 

@@ -44,6 +44,7 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         builder.Services.AllowClientExceptions();
+        builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>();
         return builder;
@@ -76,13 +77,15 @@ public static class GranaryHostingExtensions
             .Validate(static options => options.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be greater than 0.");
         builder.Services.ConfigureNamedOptionForLogging<GranaryGrainStorageOptions>(name);
         builder.Services.AddTransient<IPostConfigureOptions<GranaryGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>();
+        builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.TryAddSingleton<StorageOverlapWarning>();
         builder.Services.AddGrainStorage(name, static (services, name) => new GranaryGrainStorage(
             name,
             services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(name),
             services.GetRequiredService<IGranaryClient>(),
             services.GetRequiredService<IOptions<ClusterOptions>>(),
-            services.GetRequiredService<IActivatorProvider>()));
+            services.GetRequiredService<IActivatorProvider>(),
+            services.GetRequiredService<StoreFaultLog>()));
         return builder;
     }
 
@@ -92,6 +95,7 @@ public static class GranaryHostingExtensions
         ArgumentNullException.ThrowIfNull(builder);
         builder.Services.AllowClientExceptions();
         builder.AddReminders();
+        builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IReminderTable, GranaryReminderTable>();
         return builder;
     }

@@ -1,10 +1,12 @@
 using System.Globalization;
 using Granary.Orleans;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.GrainDirectory;
 using Orleans.Hosting;
 using Orleans.Providers;
+using Orleans.Storage;
 
 [assembly: RegisterProvider(ProviderBuilders.Type, "Clustering", "Silo", typeof(ProviderBuilders.Clustering))]
 [assembly: RegisterProvider(ProviderBuilders.Type, "Clustering", "Client", typeof(ProviderBuilders.Clustering))]
@@ -35,10 +37,29 @@ internal static class ProviderBuilders
     {
         public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
         {
-            builder.AddGranaryGrainStorage(name!, options => options.PieceBytes = configurationSection[nameof(options.PieceBytes)] is not { } text ? options.PieceBytes
-                : int.TryParse(text, CultureInfo.InvariantCulture, out var bytes) ? bytes
-                : throw new InvalidOperationException($"{configurationSection.Path}:{nameof(options.PieceBytes)} must be a number of bytes."));
+            builder.AddGranaryGrainStorage(name!);
+            builder.Services.AddOptions<GranaryGrainStorageOptions>(name)
+                .Configure<IServiceProvider>((options, services) => Bind(configurationSection, options, services));
             ProviderClient.Add(builder.Services, configurationSection);
+        }
+
+        private static void Bind(IConfigurationSection section, GranaryGrainStorageOptions options, IServiceProvider services)
+        {
+            if (section[nameof(options.PieceBytes)] is { } text)
+            {
+                options.PieceBytes = int.TryParse(text, CultureInfo.InvariantCulture, out var bytes)
+                    ? bytes
+                    : throw new InvalidOperationException($"{section.Path}:{nameof(options.PieceBytes)} must be a number of bytes.");
+            }
+
+            if (section["SerializerKey"] is { Length: > 0 } key)
+            {
+                var serializer = services.GetKeyedService<IGrainStorageSerializer>(key) ?? throw new InvalidOperationException(
+                    $"{section.Path}:SerializerKey is '{key}', but no {nameof(IGrainStorageSerializer)} has that key. " +
+                    "Register one with AddKeyedSingleton, or remove the setting.");
+                options.GrainStorageSerializer = serializer;
+                options.FormerSerializer = services.GetService<IGrainStorageSerializer>();
+            }
         }
     }
 

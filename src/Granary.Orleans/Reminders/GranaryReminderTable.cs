@@ -11,7 +11,7 @@ namespace Granary.Orleans.Reminders;
 /// <summary>
 /// Orleans' reminder table. Keys are ordered by grain hash, because each silo reads a range of hashes. An ETag is a mod revision.
 /// </summary>
-internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<ClusterOptions> cluster) : IReminderTable
+internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<ClusterOptions> cluster, StoreFaultLog faults) : IReminderTable
 {
     private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/reminders/";
 
@@ -44,7 +44,7 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
     public async Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken)
     {
         var row = JsonSerializer.SerializeToUtf8Bytes(new Row(entry.StartAt, entry.Period));
-        var put = await client.PutAsync(Key(entry.GrainId, entry.ReminderName), row, cancellationToken: cancellationToken);
+        var put = await faults.Observe(client.PutAsync(Key(entry.GrainId, entry.ReminderName), row, cancellationToken: cancellationToken));
         return ETags.Of(put.Revision);
     }
 

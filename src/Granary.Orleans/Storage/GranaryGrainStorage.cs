@@ -15,7 +15,8 @@ namespace Granary.Orleans.Storage;
 /// leaves nothing behind.
 /// </summary>
 internal sealed class GranaryGrainStorage(
-    string name, GranaryGrainStorageOptions options, IGranaryClient client, IOptions<ClusterOptions> cluster, IActivatorProvider activators) : IGrainStorage
+    string name, GranaryGrainStorageOptions options, IGranaryClient client, IOptions<ClusterOptions> cluster, IActivatorProvider activators,
+    StoreFaultLog faults) : IGrainStorage
 {
     // One transaction rewrites all chunks, and must fit into one log record. Granary's limit for that is 48 MiB.
     private const int MaxPieces = 32;
@@ -43,8 +44,15 @@ internal sealed class GranaryGrainStorage(
 
             try
             {
-                var value = read.Results[1].Range!.KeyValues is [var pieces] ? await Join(Pieces.Parse(pieces.Value), read.Revision, cancellationToken) : state.Value.Memory;
-                (grainState.State, grainState.ETag, grainState.RecordExists) = (options.GrainStorageSerializer.Deserialize<T>(new BinaryData(value)), ETags.Of(state.ModRevision), true);
+                var value = state.Value.Memory;
+                if (read.Results[1].Range!.KeyValues is [var pieces])
+                {
+                    value = await Join(Pieces.Parse(pieces.Value), read.Revision, cancellationToken);
+                }
+
+                grainState.State = StateDeserialization.Read<T>(options, new BinaryData(value));
+                grainState.ETag = ETags.Of(state.ModRevision);
+                grainState.RecordExists = true;
                 return;
             }
             catch (CompactedException)
@@ -60,9 +68,10 @@ internal sealed class GranaryGrainStorage(
     {
         var keys = Keys(stateName, grainId);
         var value = options.GrainStorageSerializer.Serialize(grainState.State).ToMemory();
-        var written = value.Length <= options.PieceBytes
-            ? await Replace(keys, grainState.ETag, [Op.Put(keys.State, value)], isInPieces: false, cancellationToken)
-            : await WriteChunked(keys, grainState.ETag, value, cancellationToken);
+        var writing = value.Length <= options.PieceBytes
+            ? Replace(keys, grainState.ETag, [Op.Put(keys.State, value)], isInPieces: false, cancellationToken)
+            : WriteChunked(keys, grainState.ETag, value, cancellationToken);
+        var written = await faults.Observe(writing);
         (grainState.ETag, grainState.RecordExists) = (ETags.Of(written), true);
     }
 

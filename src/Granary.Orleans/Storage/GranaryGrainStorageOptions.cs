@@ -13,4 +13,7 @@ public sealed class GranaryGrainStorageOptions : IStorageProviderSerializerOptio
 
     /// <inheritdoc/>
     public IGrainStorageSerializer GrainStorageSerializer { get; set; } = default!;
+
+    /// <summary>Reads the states of releases that ignored <c>SerializerKey</c>, and wrote with the silo's default serializer.</summary>
+    internal IGrainStorageSerializer? FormerSerializer { get; set; }
 }
