@@ -22,8 +22,10 @@ public sealed class UpgradeHoldTests : GroupTest
     [InlineData(ClusterEngine.Postgres, Releases.BeforeVersion3, 2)]
     [InlineData(ClusterEngine.Raft, Releases.BeforeVersion4, 3)]
     [InlineData(ClusterEngine.Postgres, Releases.BeforeVersion4, 3)]
-    [InlineData(ClusterEngine.Raft, Releases.Last, 4)]
-    [InlineData(ClusterEngine.Postgres, Releases.Last, 4)]
+    [InlineData(ClusterEngine.Raft, Releases.BeforeVersion5, 4)]
+    [InlineData(ClusterEngine.Postgres, Releases.BeforeVersion5, 4)]
+    [InlineData(ClusterEngine.Raft, Releases.Last, 5)]
+    [InlineData(ClusterEngine.Postgres, Releases.Last, 5)]
     public async Task A_cluster_under_load_is_upgraded_returned_and_upgraded_for_good(ClusterEngine engine, string commit, int version)
     {
         var release = await Releases.Program(commit, Cancellation);
@@ -66,6 +68,7 @@ public sealed class UpgradeHoldTests : GroupTest
     [InlineData(Releases.BeforeClusterVersions)]
     [InlineData(Releases.BeforeVersion3)]
     [InlineData(Releases.BeforeVersion4)]
+    [InlineData(Releases.BeforeVersion5)]
     [InlineData(Releases.Last)]
     public async Task A_single_server_is_upgraded_and_returned(string commit)
     {

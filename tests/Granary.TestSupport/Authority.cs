@@ -21,7 +21,8 @@ public sealed class Authority
     /// <param name="name">The CA's common name, which also names its file.</param>
     /// <param name="above">The issuer of the CA's certificate; null for a self-signed one.</param>
     /// <param name="copied">A CA whose serial number this one copies.</param>
-    public Authority(string directory, string name, Authority? above = null, Authority? copied = null)
+    /// <param name="until">The expiry time of a self-signed CA; by default, in one day.</param>
+    public Authority(string directory, string name, Authority? above = null, Authority? copied = null, DateTimeOffset? until = null)
     {
         _directory = directory;
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -31,7 +32,7 @@ public sealed class Authority
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, false));
         if (above is null)
         {
-            _certificate = request.CreateSelfSigned(From, Until);
+            _certificate = request.CreateSelfSigned(From, until ?? Until);
         }
         else
         {

@@ -12,13 +12,23 @@ public static class Releases
     /// <summary>0.1.0-alpha.0.776, without named stores.</summary>
     public const string BeforeVersion4 = "ffbdc07";
 
-    /// <summary>0.2.0-alpha.0.973.</summary>
-    public const string Last = "3d3639c";
+    /// <summary>0.2.0-alpha.0.973, whose named stores have no zones, repair, CAs or rates.</summary>
+    public const string BeforeVersion5 = "3d3639c";
+
+    /// <summary>0.2.0-alpha.0.1115.</summary>
+    public const string Last = "357eb63";
 
     /// <summary>Returns the server of a release. The first call builds it.</summary>
     public static Task<string> Program(string commit, CancellationToken cancellationToken)
     {
         Needs.Use(Need.GitHistory);
         return Tool.Build("get-release", cancellationToken, commit);
+    }
+
+    /// <summary>Returns the test shop on the libraries of a release. The first call builds it.</summary>
+    public static Task<string> Shop(string commit, CancellationToken cancellationToken)
+    {
+        Needs.Use(Need.GitHistory);
+        return Tool.Build("get-release", cancellationToken, commit, "Shop");
     }
 }

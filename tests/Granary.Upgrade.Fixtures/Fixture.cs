@@ -22,6 +22,8 @@ public sealed record Fixture(string Release, string Name)
     public const string Raft = "raft";
     public const string Witness = "witness";
     public const string Stores = "stores";
+    public const string Tenant = "tenant";
+    public const string Application = "application";
     public const string Backup = "backup";
     public const string EncryptedBackup = "encrypted-backup";
 

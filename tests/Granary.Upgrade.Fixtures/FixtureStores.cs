@@ -66,17 +66,24 @@ public sealed class FixtureStores(FixtureCluster cluster, CancellationToken canc
         return From($"backup of {store}", [Describe(settings), .. content]);
     }
 
-    private async Task<IEnumerable<string>> ReadContent(string store, int member)
+    internal async Task<StoreStatus> AwaitServing(string store)
     {
+        StoreStatus status = null!;
         await Eventually.Holds($"the store {store} serves", Serves, TimeSpan.FromMinutes(3), cancellationToken);
-        using var channel = Connect(store, member);
-        return Content.WithoutIds(await new Content(channel.CreateCallInvoker(), cancellationToken).ReadAll());
+        return status;
 
         async Task<bool> Serves()
         {
-            var status = (await List()).Single(one => one.Name == store);
+            status = (await List()).Single(one => one.Name == store);
             return status.Leader.Length > 0 && status.Replicas.All(static replica => replica.Open);
         }
+    }
+
+    private async Task<IEnumerable<string>> ReadContent(string store, int member)
+    {
+        await AwaitServing(store);
+        using var channel = Connect(store, member);
+        return Content.WithoutIds(await new Content(channel.CreateCallInvoker(), cancellationToken).ReadAll());
     }
 
     private async Task<IEnumerable<StoreStatus>> List()
@@ -86,7 +93,7 @@ public sealed class FixtureStores(FixtureCluster cluster, CancellationToken canc
         return listed.Stores.OrderBy(static store => store.Name, StringComparer.Ordinal);
     }
 
-    private static int PortOf(string store, int member) => FirstPort + Array.IndexOf(Names, store) + (member * Names.Length);
+    internal static int PortOf(string store, int member) => FirstPort + Array.IndexOf(Names, store) + (member * Names.Length);
 
     // Field by field, because later releases add settings.
     private static string Describe(StoreSettings settings) =>

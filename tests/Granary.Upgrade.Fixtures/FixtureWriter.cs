@@ -75,6 +75,16 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
             await using var cluster = await FixtureCluster.Prepare(Fixture.Stores, cancellationToken, ClusterFlags);
             Save(Fixture.Stores, cluster.Home, await FixtureStoresWriter.Write(cluster, cancellationToken));
         }
+
+        if (help.Contains("--store-repair-delay", StringComparison.Ordinal))
+        {
+            await using var cluster = await FixtureCluster.Prepare(Fixture.Tenant, cancellationToken, ClusterFlags);
+            Save(Fixture.Tenant, cluster.Home, await new FixtureTenant(cluster, cancellationToken).Write());
+
+            await using var server = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
+            var shop = new ShopInstance(server, await Releases.Shop(commit, cancellationToken), cancellationToken);
+            Save(Fixture.Application, server.Home, await FixtureShop.Write(shop, cancellationToken));
+        }
     }
 
     private async Task WriteStopped(string name)

@@ -19,6 +19,8 @@ public sealed class ReleasedDataTests
 
     public static TheoryData<string, string> Stores => Named(Fixture.Stores);
 
+    public static TheoryData<string, string> Tenants => Named(Fixture.Tenant);
+
     public static TheoryData<string, string> Backups => Named(Fixture.Backup, Fixture.EncryptedBackup);
 
     [Theory]
@@ -108,6 +110,22 @@ public sealed class ReleasedDataTests
 
         IEnumerable<string> Expected(string source) =>
             fixture.ExpectedContent().Where(line => line.StartsWith($"{source}: ", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [MemberData(nameof(Tenants))]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task A_named_store_keeps_its_CA_and_its_limits(string release, string name)
+    {
+        var fixture = new Fixture(release, name);
+        await using var cluster = await FixtureCluster.Prepare(name, Cancellation);
+        fixture.ExtractTo(cluster.Home);
+        var tenant = new FixtureTenant(cluster, Cancellation);
+        await tenant.Start();
+
+        Assert.Equal(fixture.ExpectedContent(), await tenant.Read());
+        using var foreign = tenant.Connect(tenant.ServerAuthority.Issue("client"));
+        await Assert.ThrowsAsync<RpcException>(() => ReadAll(foreign.CreateCallInvoker()));
     }
 
     [Theory]

@@ -1,6 +1,6 @@
 namespace Granary.Cluster.Tests.Stores;
 
-/// <summary>A cluster of the last release has named stores, and is upgraded one member at a time.</summary>
+/// <summary>A cluster of a release has named stores, and is upgraded one member at a time.</summary>
 [Trait(Tier.Name, Tier.Full)]
 [Needs(Need.GitHistory)]
 public sealed class StoreUpgradeTests : StoreTest
@@ -8,7 +8,7 @@ public sealed class StoreUpgradeTests : StoreTest
     [Fact]
     public async Task A_held_upgrade_under_load_repairs_nothing_and_returns_and_a_complete_one_repairs()
     {
-        var release = await Releases.Program(Releases.Last, Cancellation);
+        var release = await Releases.Program(Releases.BeforeVersion5, Cancellation);
         NewGroup("--election-timeout=5000").Program = release;
         await Stores.Found(3, Cancellation);
 
@@ -50,9 +50,9 @@ public sealed class StoreUpgradeTests : StoreTest
     }
 
     [Fact]
-    public async Task The_settings_that_the_last_release_would_ignore_are_refused_until_the_upgrade_is_complete()
+    public async Task The_settings_that_an_earlier_release_would_ignore_are_refused_until_the_upgrade_is_complete()
     {
-        NewGroup().Program = await Releases.Program(Releases.Last, Cancellation);
+        NewGroup().Program = await Releases.Program(Releases.BeforeVersion5, Cancellation);
         await Stores.Found(1, Cancellation);
         await Create("a");
         var member = Members[0];

@@ -15,6 +15,9 @@ readReplicas:
   resources: {}
   hostStores: false
   confirmStoreHosts: -1
+storeRouting:
+  domain: ""
+  port: 2379
 # The default is no store.
 stores:
   team-a:
@@ -22,6 +25,10 @@ stores:
     replicas: 3
     quotaBackendBytes: 2Gi
     autoCompactionRetention: 1h
+    maxRate: 500
+    maxByteRate: 5M
+    advertiseClientUrls: ["https://team-a.example:2379"]
+    trustedCa: { existingSecret: team-a-ca, secretKey: ca.crt }
     allowClients: ["*"]
     rootPassword: { existingSecret: team-a-root, secretKey: password }
     clientsFrom: []
@@ -117,5 +124,6 @@ priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []
+zoneFrom: metadata.labels['topology.kubernetes.io/zone']
 podAntiAffinity: preferred
 affinity: {}

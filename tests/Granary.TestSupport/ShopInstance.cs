@@ -1,0 +1,65 @@
+using System.Globalization;
+using Granary.Protos;
+
+namespace Granary.TestSupport;
+
+/// <summary>A member that runs <c>Granary.TestShop</c>, and the calls that tests make to that application.</summary>
+public sealed class ShopInstance
+{
+    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Extended };
+
+    private readonly string _url = $"http://127.0.0.1:{LoopbackPorts.Take()}/";
+    private readonly CancellationToken _cancellation;
+
+    /// <summary>Makes the server's next start run the shop.</summary>
+    public ShopInstance(Server server, string program, CancellationToken cancellationToken)
+    {
+        Server = server;
+        _cancellation = cancellationToken;
+        server.Program = program;
+        server.Variables["SHOP_URL"] = _url;
+    }
+
+    public Server Server { get; }
+
+    /// <exception cref="HttpRequestException">The grain call has failed. The message is its error.</exception>
+    public async Task<string> Call(string action, string cart)
+    {
+        using var response = await Http.PostAsync($"{_url}{action}/{cart}", content: null, _cancellation);
+        var body = await response.Content.ReadAsStringAsync(_cancellation);
+        return response.IsSuccessStatusCode ? body : throw new HttpRequestException(body);
+    }
+
+    public async Task<long> Count(string cart) => long.Parse(await Call("count", cart), CultureInfo.InvariantCulture);
+
+    public async Task Order(string id) => await new KV.KVClient(Server.Channel)
+        .PutAsync(new PutRequest { Key = Utf8Text.Bytes($"orders/{id}") }, cancellationToken: _cancellation);
+
+    /// <summary>Waits until both kinds of subscription have delivered an order.</summary>
+    public async Task AwaitOrder(string id)
+    {
+        await AwaitPut($"shipped/{id}", afterVersion: 0);
+        await AwaitPut($"billed/{id}", afterVersion: 0);
+    }
+
+    /// <summary>Waits for the first checkpoint of the providers' subscription, which covers only later orders.</summary>
+    public Task AwaitSubscriptions()
+    {
+        const string Folder = "orleans/granary/subscriptions";
+        var checkpoints = new RangeRequest { Key = Utf8Text.Bytes($"{Folder}/"), RangeEnd = Utf8Text.Bytes($"{Folder}0") };
+        return Eventually.Holds("the subscription starts", async () => (await Read(checkpoints)).Count > 0, Generous, _cancellation);
+    }
+
+    /// <summary>Waits for the next tick of a cart's reminder.</summary>
+    public async Task AwaitTick(string cart) => await AwaitPut($"ticks/{cart}", await VersionOf($"ticks/{cart}"));
+
+    /// <summary>Returns how often a key has been put.</summary>
+    public async Task<long> VersionOf(string key) =>
+        (await Read(new RangeRequest { Key = Utf8Text.Bytes(key) })).Kvs.SingleOrDefault()?.Version ?? 0;
+
+    private Task AwaitPut(string key, long afterVersion) =>
+        Eventually.Holds($"{key} is put", async () => await VersionOf(key) > afterVersion, Generous, _cancellation);
+
+    private Task<RangeResponse> Read(RangeRequest request) =>
+        new KV.KVClient(Server.Channel).RangeAsync(request, cancellationToken: _cancellation).ResponseAsync;
+}
