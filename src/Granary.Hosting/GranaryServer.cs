@@ -1,4 +1,5 @@
 using Granary.Api.Calls;
+using Granary.Hosting.Applications;
 using Granary.Hosting.Engines;
 using Granary.Hosting.Http;
 using Granary.Hosting.Lifetime;
@@ -11,6 +12,7 @@ using Granary.Hosting.Stores;
 using Granary.Platform;
 using Granary.Replication.Engines;
 using Granary.Settings;
+using Microsoft.Extensions.Options;
 
 namespace Granary.Hosting;
 
@@ -24,6 +26,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private readonly TaskCompletionSource<string> _outOfMemory = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ServiceFailure? _serviceFailure;
     private WebApplication? _app;
+    private ApplicationLifecycle? _embedded;
     private bool _hasStarted;
     private bool _isDisposed;
 
@@ -46,6 +49,9 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
     /// <summary>Describes the background service that has failed; null if none has.</summary>
     public string? FailedService => _serviceFailure?.Reason;
+
+    /// <summary>How long a stop may take. An embedding application can change it.</summary>
+    public TimeSpan ShutdownTimeout => Services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
 
     public bool IsOutOfMemory => _outOfMemory.Task.IsCompleted;
 
@@ -138,14 +144,14 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     {
         SecurityComposition.AddTo(builder.Services, _context.Options, _context.Diagnostics.Loggers);
         await _store.OfferTo(builder.Services, cancellationToken);
-        if (_context.ConfigureSilo is { } configureSilo)
-        {
-            // Last, so that the application's services find everything running when they start.
-            builder.UseOrleans(configureSilo);
-        }
+        ObservedMembershipTable.AddTo(builder.Services);
 
+        // Last, so that the application's services find everything running when they start.
+        var checks = _context.ConfigureSilo is { } configureSilo ? ApplicationComposition.AddTo(builder, configureSilo) : null;
         var app = builder.Build();
         _resources.DeferAsync(app.DisposeAsync);
+        _context.ValidateApplication = options => checks?.Validate(app.Services, options, _network);
+        _context.ValidateApplication(_context.Options);
         _store.Build(app.Services);
 
         // Building the silo takes longest, so the handlers are built concurrently with it.
@@ -154,6 +160,9 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         var router = app.Services.GetRequiredService<NamedStoreSet>().Router;
         app.Run(http => router.Serve(http, serveDefault));
         await silo;
+        _embedded = app.Services.GetService<ApplicationLifecycle>();
+        Diagnostics.LogAdvisories(
+            app.Services.GetRequiredService<ILogger<ApplicationChecks>>(), checks?.Advisories(app.Services, _context.Options) ?? []);
         app.Services.BeginInstruments();
         return app;
     }
@@ -196,9 +205,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private async ValueTask StopApplication(WebApplication app)
     {
         Services.GetService<QuietSiloStop>()?.Begin();
-        using var deadline = new CancellationTokenSource(ServerContext.ShutdownTimeout);
+        using var deadline = new CancellationTokenSource(ShutdownTimeout);
         try
         {
+            await (_embedded?.BeginStop() ?? Task.CompletedTask);
             var namedStores = Services.GetRequiredService<NamedStoreSet>();
             await Task.WhenAll(Services.GetRequiredService<LongRunningCalls>().EndAll(), namedStores.CloseToClients());
             await app.StopAsync(deadline.Token);
@@ -215,7 +225,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         _context.Diagnostics.Meters.Dispose();
         var isClean = _hasStarted && _store.WriteFailure is null && !_context.Restart.IsRequested;
         await _store.DisposeAsync();
-        if (isClean)
+        if (isClean && _embedded is not { MayHaveLostState: true })
         {
             LogStopped(_context.Diagnostics.Logger);
         }

@@ -10,10 +10,14 @@ namespace Granary.Hosting;
 internal static class ServerProcess
 {
     /// <summary>The time after which a stopping process exits, whatever it is still waiting for.</summary>
-    public static readonly TimeSpan ExitTimeout = 2 * ServerContext.ShutdownTimeout;
+    public static readonly TimeSpan ExitTimeout = ExitTimeoutFor(ServerContext.ShutdownTimeout);
 
     // How long a server that can no longer write reports that to health checks before it exits.
     private static readonly TimeSpan FailureNotice = TimeSpan.FromSeconds(2);
+
+    /// <summary>The exit timeout of a server whose application may have changed the shutdown timeout.</summary>
+    public static TimeSpan ExitTimeoutFor(TimeSpan shutdownTimeout) =>
+        shutdownTimeout == Timeout.InfiniteTimeSpan ? shutdownTimeout : shutdownTimeout + ServerContext.ShutdownTimeout;
 
     /// <summary>Runs until the process is asked to stop. A server that asks for a restart is replaced within the process.</summary>
     /// <exception cref="SettingsException">The server cannot start.</exception>
@@ -86,7 +90,7 @@ internal static class ServerProcess
                 new StandardError(options.LogFormat).Fail(cause);
                 Environment.Exit(ServerFailedException.ExitCode);
             });
-            watchdog.CancelAfter(ExitTimeout);
+            watchdog.CancelAfter(ExitTimeoutFor(server.ShutdownTimeout));
         }
     }
 }

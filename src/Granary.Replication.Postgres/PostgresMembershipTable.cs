@@ -176,7 +176,8 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
         entry.ProxyPort,
         entry.StartTime,
         entry.SuspectTimes?.Select(static suspect => new Suspicion(suspect.Item1.ToParsableString(), suspect.Item2)).ToList() ?? [],
-        HostsOnlyStore: !_engine.FailsOverGrains), RowJson.Default.Row);
+        HostsOnlyStore: !_engine.FailsOverGrains,
+        entry.UpdateZone), RowJson.Default.Row);
 
     private MembershipEntry Decode(string text)
     {
@@ -194,6 +195,7 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
             SiloName = row.SiloName ?? "",
             RoleName = row.RoleName,
             ProxyPort = row.ProxyPort,
+            UpdateZone = row.UpdateZone,
             StartTime = row.StartTime,
             SuspectTimes = [.. row.Suspicions.Select(static suspicion => Tuple.Create(SiloAddress.FromParsableString(suspicion.By), suspicion.At))],
         };
@@ -201,7 +203,7 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
 
     private sealed record Row(
         string Address, SiloStatus Status, string? HostName, string? SiloName, string? RoleName, int ProxyPort, DateTime StartTime,
-        List<Suspicion> Suspicions, bool HostsOnlyStore);
+        List<Suspicion> Suspicions, bool HostsOnlyStore, int UpdateZone);
 
     private sealed record Suspicion(string By, DateTime At);
 

@@ -25,7 +25,8 @@ internal static class CommandLine
         string[] args, Action<ISiloBuilder>? configureSilo = null, CancellationToken cancellationToken = default)
     {
         args = args is ["help", .. var topic] ? [.. topic, "--help"] : args;
-        var parsed = Parse(args, configureSilo);
+        var exitTimeout = ServerProcess.ExitTimeout;
+        var parsed = Parse(args, configureSilo is null ? null : ConfigureApplication);
         Command[] commands = [parsed.RootCommandResult.Command, parsed.CommandResult.Command];
         var switches = commands.SelectMany(static command => command.Options).OfType<Option<bool>>();
         if (switches.Any(option => option.Name == VersionFlag && parsed.GetValue(option)))
@@ -46,10 +47,16 @@ internal static class CommandLine
         HomeDirectory.Ensure();
 
         // The library would handle signals only after the command's first await.
-        using var termination = new Termination(ServerProcess.ExitTimeout);
+        using var termination = new Termination(() => exitTimeout);
         using var stopping = CancellationTokenSource.CreateLinkedTokenSource(termination.Requested, cancellationToken);
         return await parsed.InvokeAsync(
             new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, stopping.Token);
+
+        void ConfigureApplication(ISiloBuilder silo)
+        {
+            configureSilo(silo);
+            silo.Services.PostConfigure<HostOptions>(host => exitTimeout = ServerProcess.ExitTimeoutFor(host.ShutdownTimeout));
+        }
     }
 
     /// <summary>Parses the arguments without running the command.</summary>

@@ -113,7 +113,10 @@ public sealed class GranaryHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Stops accepting requests, waits up to ten seconds for those in flight, and closes the storage.</summary>
+    /// <summary>
+    /// Stops accepting requests, stops your services, deactivates your grains, and then closes the storage. That may take
+    /// <c>HostOptions.ShutdownTimeout</c>, which is ten seconds unless you configure it on the silo.
+    /// </summary>
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     private string[] Bound(ListenerPurpose purpose) =>

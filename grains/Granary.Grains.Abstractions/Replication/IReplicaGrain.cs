@@ -26,4 +26,8 @@ public interface IReplicaGrain : IGrainWithStringKey
     /// <summary>The member's recent requests, and its watchers of a prefix unless that is null. It requires cluster version 2.</summary>
     [Alias("Load")]
     ValueTask<MemberLoad> Load(ByteString? watchedPrefix, CancellationToken cancellationToken);
+
+    /// <summary>How far the member's stop has progressed. Only a silo whose membership row says so has this method.</summary>
+    [Alias("Phase")]
+    ValueTask<MemberPhase> Phase();
 }

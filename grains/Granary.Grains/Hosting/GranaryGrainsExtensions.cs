@@ -40,7 +40,7 @@ public static class GranaryGrainsExtensions
         services.AddSingleton(new WatchBudget(options.ResponseMemoryBytes / 2));
         services.AddGranarySerialization();
         silo.AddGranaryStreams();
-        services.AddSingleton<GrainHomes>();
+        services.AddSingleton<GrainHomes>().AddSingleton<LocalPhase>();
         services.AddPlacementDirector<LeaderPlacementStrategy, LeaderPlacementDirector>();
         services.AddPlacementDirector<SiloPlacementStrategy, SiloPlacementDirector>();
         silo.AddGrainDirectory(

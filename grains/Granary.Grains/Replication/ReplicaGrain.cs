@@ -14,7 +14,8 @@ namespace Granary.Grains.Replication;
 
 /// <summary>Serves queries about this silo's replica.</summary>
 [Reentrant, SiloPlacement, GrainDirectory(KeyedGrainDirectory.OfSilos)]
-internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICommitLog log, MemberLoads loads) : Grain, IReplicaGrain
+internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICommitLog log, MemberLoads loads, LocalPhase phase)
+    : Grain, IReplicaGrain
 {
     public ValueTask<long> AppliedIndex(CancellationToken cancellationToken) => new(replica.State.AppliedIndex);
 
@@ -22,6 +23,8 @@ internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICom
         new(leadership.IsLearner || log.NoSpaceReason is not null ? 0 : leadership.MemberId);
 
     public ValueTask<MemberLoad> Load(ByteString? watchedPrefix, CancellationToken cancellationToken) => loads.OfThisMember(watchedPrefix);
+
+    public ValueTask<MemberPhase> Phase() => new(phase.Current);
 
     public async ValueTask<ReplicaHash?> HashAt(long revision, CancellationToken cancellationToken)
     {

@@ -65,6 +65,9 @@ internal abstract class CallContext(string method)
     /// <summary>Ends the long-running calls of a relayed connection, which can close while its store continues; otherwise null.</summary>
     public virtual LongRunningCalls? ConnectionCalls => null;
 
+    /// <summary>Ends the long-running calls of an embedding application, after those of other clients; null for those.</summary>
+    public virtual LongRunningCalls? ApplicationCalls => null;
+
     /// <summary>The auth token, or null.</summary>
     public string? Token
     {

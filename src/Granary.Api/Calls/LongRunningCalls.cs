@@ -28,10 +28,10 @@ internal sealed class LongRunningCalls : IDisposable
     /// </summary>
     public CancellationTokenSource Begin(CallContext call) => call.ConnectionCalls is { } ofConnection
         ? CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, Count(call), ofConnection.Count(call))
-        : CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, Count(call));
+        : CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, OwnerOf(call).Count(call));
 
     /// <summary>Whether a call is being ended, with all others or with those of its connection.</summary>
-    public bool IsEnding(CallContext call) => AreEnding || call.ConnectionCalls is { AreEnding: true };
+    public bool IsEnding(CallContext call) => OwnerOf(call).AreEnding || call.ConnectionCalls is { AreEnding: true };
 
     /// <summary>
     /// Ends all current and future calls. Returns after their clients have been notified.
@@ -55,6 +55,8 @@ internal sealed class LongRunningCalls : IDisposable
     }
 
     public void Dispose() => _stopping.Dispose();
+
+    private LongRunningCalls OwnerOf(CallContext call) => call.ApplicationCalls ?? this;
 
     private CancellationToken Count(CallContext call)
     {

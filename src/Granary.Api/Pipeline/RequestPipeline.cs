@@ -69,8 +69,11 @@ internal sealed class RequestPipeline(
     private static EtcdError LearnerError(string? clientVersion) =>
         clientVersion is ['3', '.', '4' or '5'] or ['3', '.', '4' or '5', '.', ..] ? EtcdError.NotSupportedForLearnerBefore36 : EtcdError.NotSupportedForLearner;
 
-    private static bool IsForLearner(MethodRules rules, IMessage? request) =>
-        rules.HasFlag(MethodRules.OnLearner) || (rules.HasFlag(MethodRules.SerializableOnLearner) && request is RangeRequest { Serializable: true });
+    // Unlike other clients, an embedding application cannot move to another member.
+    private static bool IsForLearner(CallContext call, MethodRules rules, IMessage? request) =>
+        call.ApplicationCalls is not null
+        || rules.HasFlag(MethodRules.OnLearner)
+        || (rules.HasFlag(MethodRules.SerializableOnLearner) && request is RangeRequest { Serializable: true });
 
     private static TimeSpan MaxDelayOf(CallContext call)
     {
@@ -138,7 +141,7 @@ internal sealed class RequestPipeline(
         traffic?.CountRequest();
         T? response = default;
         EtcdException? failure = null;
-        if (leadership.IsLearner && !options.IsReadReplica && !IsForLearner(rules, request))
+        if (leadership.IsLearner && !options.IsReadReplica && !IsForLearner(call, rules, request))
         {
             failure = new EtcdException(LearnerError(call.ClientVersion));
         }

@@ -31,7 +31,7 @@ internal sealed class GrainRouter(
     /// <summary>Reads on this silo.</summary>
     /// <param name="key">The first key that is read.</param>
     /// <param name="read">Performs the read.</param>
-    /// <exception cref="EtcdException">This silo is stopping, or the other silos have declared it dead.</exception>
+    /// <exception cref="EtcdException">The other silos have declared this one dead.</exception>
     public async ValueTask<T> Read<T>(ByteString key, Func<IKeyRangeReaderGrain, ValueTask<T>> read)
     {
         var response = await read(Reader(key));
@@ -100,7 +100,8 @@ internal sealed class GrainRouter(
     private void ThrowIfDeclaredDead()
     {
         var known = membership.CurrentSnapshot;
-        EtcdException.ThrowIf(known.Members.Count > 1 && known.GetSiloStatus(silo.SiloAddress).IsTerminating() ? EtcdError.Stopped : null);
+        var isDead = known.Members.Count > 1 && known.GetSiloStatus(silo.SiloAddress) == SiloStatus.Dead;
+        EtcdException.ThrowIf(isDead ? EtcdError.Stopped : null);
     }
 
     private IKeyRangeReaderGrain Reader(ByteString key)

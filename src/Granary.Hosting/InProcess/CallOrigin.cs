@@ -1,3 +1,4 @@
+using Granary.Api.Calls;
 using Granary.Mvcc.Auth;
 using Granary.Orleans.Client;
 
@@ -10,6 +11,9 @@ namespace Granary.Hosting.InProcess;
 /// <param name="TraceState">The vendor state of that context.</param>
 internal sealed record CallOrigin(Caller Caller, string Peer, string? TraceParent = null, string? TraceState = null)
 {
+    /// <inheritdoc cref="CallContext.ApplicationCalls"/>
+    public LongRunningCalls? ApplicationCalls { get; init; }
+
     public static CallOrigin InProcess(string? userName) => new(CallerOf(userName), "in-cluster");
 
     public static CallOrigin Of(StoreRequest request) => new(CallerOf(request.UserName), "orleans-client", request.TraceParent, request.TraceState);

@@ -7,12 +7,11 @@ using Grpc.Core;
 namespace Granary.Hosting.InProcess;
 
 /// <summary>The in-process adapter of the request pipeline. Its failures are those that a gRPC client would see.</summary>
-internal sealed class InProcessAdapter(RpcMethods methods, RequestPipeline pipeline, LongRunningCalls longRunning) : IDisposable
+internal sealed class InProcessAdapter(RpcMethods methods, RequestPipeline pipeline) : IDisposable
 {
     private volatile bool _isClosed;
 
-    /// <summary>Whether the server is stopping, and serves no more calls.</summary>
-    public bool IsStopping => longRunning.AreEnding;
+    public ApplicationCalls ApplicationCalls { get; } = new();
 
     /// <summary>Makes a call with one request and one response. The method may be a stream that responds once to each request.</summary>
     /// <exception cref="RpcException">The call has failed.</exception>
@@ -61,7 +60,11 @@ internal sealed class InProcessAdapter(RpcMethods methods, RequestPipeline pipel
     }
 
     // The services are disposed of after this. A remaining client then fails like any disposed client, and does not retry.
-    public void Dispose() => _isClosed = true;
+    public void Dispose()
+    {
+        _isClosed = true;
+        ApplicationCalls.Dispose();
+    }
 
     private static RpcException AsRpc(EtcdError error) => new(new Status(error.Code, error.Text));
 

@@ -26,6 +26,8 @@ internal sealed class InProcessCall(
 
     public override Caller? TrustedCaller => origin.Caller;
 
+    public override LongRunningCalls? ApplicationCalls => origin.ApplicationCalls;
+
     public override string? Metadata(string key) => key switch
     {
         RequireLeaderKey when requiresLeader => "true",

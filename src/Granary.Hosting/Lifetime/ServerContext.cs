@@ -18,6 +18,9 @@ internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnost
     public DiskSpace Disk { get; } =
         new(Path.GetFullPath(Options.EffectiveDataDirectory), TimeProvider.System, Diagnostics.Loggers.CreateLogger<DiskSpace>());
 
+    /// <summary>Throws a <see cref="SettingsException"/> if the embedding application cannot run with other options.</summary>
+    public Action<ServerOptions>? ValidateApplication { get; set; }
+
     /// <inheritdoc cref="DiskReplica.SharedBlocks"/>
     public BlockCache? SharedBlocks { get; init; }
 

@@ -6,13 +6,15 @@ namespace Granary.Hosting.Membership;
 /// <summary>Configures how soon Orleans declares a member's silo dead.</summary>
 internal static class SiloLiveness
 {
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
+
     // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is
     // better than early, because a silo that was only slow has to stop.
     public static void Configure(ISiloBuilder silo, ServerContext server)
     {
         silo.Configure<ClusterMembershipOptions>(static membership =>
         {
-            membership.ProbeTimeout = TimeSpan.FromSeconds(2);
+            membership.ProbeTimeout = ProbeTimeout;
             membership.NumMissedProbesLimit = 3;
             membership.NumVotesForDeathDeclaration = 1;
             membership.TableRefreshTimeout = TimeSpan.FromSeconds(10);
@@ -26,6 +28,15 @@ internal static class SiloLiveness
             // On PostgreSQL, these heartbeats show which processes are running.
             membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(0.5);
             membership.NumMissedTableIAmAliveLimit = 3;
+        });
+
+        // By default, Orleans halves the timeout for a silo that has responded quickly. An application's own values are kept.
+        silo.Services.PostConfigure<ClusterMembershipOptions>(static membership =>
+        {
+            if (membership.ProbeTimeout == ProbeTimeout && membership.MinProbeTimeout == ProbeTimeout / 2)
+            {
+                membership.MinProbeTimeout = ProbeTimeout;
+            }
         });
         silo.Services.AddSingleton<SiloLifecycleSubject>(
             services => ActivatorUtilities.CreateInstance<IndependentSiloLifecycle>(services, server.FailsOverGrains));

@@ -41,6 +41,9 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
 
     public StoreRouter Router { get; }
 
+    /// <summary>Completes when a stop has closed all replicas. The default store stops only then.</summary>
+    public Task Stopped { get; private set; } = Task.CompletedTask;
+
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
         Environment.Network.Port.Hosting = this;
@@ -63,12 +66,11 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
         return Task.WhenAll([Router.Close(), .. _runners.Values.Select(static runner => runner.Clients?.Close() ?? Task.CompletedTask)]);
     }
 
-    // The replicas hand over their leaderships concurrently, even after the shutdown timeout.
-    public override async Task StopAsync(CancellationToken cancellationToken)
+    // An embedding application's grains deactivate meanwhile, because they have only the shutdown timeout.
+    public override Task StopAsync(CancellationToken cancellationToken)
     {
-        await base.StopAsync(CancellationToken.None);
-        await Task.WhenAll([.. _runners.Values.Select(static runner => runner.Stop(isRetired: false)), _cleanup.Running, _monitor.Running]);
-        Environment.Dispose();
+        Stopped = StopReplicas();
+        return Environment.Server.ConfigureSilo is null ? Stopped : Task.CompletedTask;
     }
 
     public override void Dispose()
@@ -117,6 +119,14 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
             await Task.WhenAny([.. changes, Task.Delay(interval, CoarseClock.Instance, woken.Token)]);
             await woken.CancelAsync();
         }
+    }
+
+    // The replicas hand over their leaderships concurrently, even after the shutdown timeout.
+    private async Task StopReplicas()
+    {
+        await base.StopAsync(CancellationToken.None);
+        await Task.WhenAll([.. _runners.Values.Select(static runner => runner.Stop(isRetired: false)), _cleanup.Running, _monitor.Running]);
+        Environment.Dispose();
     }
 
     private void Follow(ClusterState state)

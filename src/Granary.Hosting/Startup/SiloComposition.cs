@@ -1,4 +1,5 @@
 using Granary.Grains.Hosting;
+using Granary.Hosting.Applications;
 using Granary.Hosting.Engines;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
@@ -24,8 +25,16 @@ internal static class SiloComposition
         network.ConfigureSilo(silo);
         StoreGrains.AddTo(silo.Services, store.Services);
 
-        // The store's services call grains, so they start after the silo and stop before it.
-        silo.Services.AddSingleton<IHostedService>(new HostedStep(store.Start, store.Stop));
+        silo.Services.AddSingleton<StoreDeparture>();
+        ProviderGrainPlacement.AddTo(silo.Services);
+        if (server.ConfigureSilo is null)
+        {
+            // The store's services call grains, so they start after the silo and stop before it. An application needs them for longer.
+            silo.Services.AddSingleton<IHostedService>(
+                services => new HostedStep(store.Start, services.GetRequiredService<StoreDeparture>().Run));
+            silo.Services.AddSingleton(static services => new SiloTraitCache(SiloTraits.ReportsPhase, services));
+        }
+
         if (options.EnableGrainDashboard)
         {
             silo.AddGrainDashboard(isAlone: !options.IsCluster);

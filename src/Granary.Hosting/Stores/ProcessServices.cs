@@ -6,6 +6,7 @@ using Granary.Api.Services;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Leases;
+using Granary.Grains.Replication;
 using Granary.Grains.Watches;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Listening;
@@ -29,7 +30,7 @@ internal static class ProcessServices
         // The silo.
         typeof(IGrainFactory), typeof(ILocalSiloDetails), typeof(ISiloStatusOracle), typeof(IClusterMembershipService),
         typeof(IMembershipTable), typeof(IOptions<ClusterMembershipOptions>), typeof(SerializerSessionPool), typeof(SiloFailure),
-        typeof(IClusterManifestProvider),
+        typeof(IClusterManifestProvider), typeof(LocalPhase),
 
         // The client ports. The audit log exists only if it is configured.
         typeof(IBoundPorts), typeof(ConnectionLimit), typeof(WatchBudget), typeof(AuditLog),

@@ -18,7 +18,7 @@ namespace Granary.Hosting.Stores;
 /// <item><see cref="Start"/> joins its cluster, for which its grains need a running silo.</item>
 /// </list>
 /// A named store takes them in a row. The default store's engine has the silo's membership table, so the server creates the silo between
-/// them. That store opens before the silo exists, starts after it, stops before it, and closes last.
+/// them. That store opens before the silo exists, runs while the silo can host its grains, and closes last.
 /// </remarks>
 internal sealed class StoreHost(ServerContext server, PeerNetwork network, EngineModule engine) : IAsyncDisposable
 {

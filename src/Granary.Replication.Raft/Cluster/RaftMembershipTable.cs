@@ -108,6 +108,7 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         SiloName = row.SiloName,
         RoleName = row.RoleName,
         ProxyPort = row.ProxyPort,
+        UpdateZone = row.UpdateZone,
         StartTime = new DateTime(row.StartedAt, DateTimeKind.Utc),
         IAmAliveTime = row.Status == (int)SiloStatus.Dead ? new DateTime(row.ChangedAt, DateTimeKind.Utc) : DateTime.UtcNow,
         SuspectTimes = [.. row.Suspicions.Select(static one => Tuple.Create(SiloAddress.FromParsableString(one.By), new DateTime(one.At, DateTimeKind.Utc)))],
@@ -117,6 +118,7 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     {
         row.Status = (int)entry.Status;
         row.ProxyPort = entry.ProxyPort;
+        row.UpdateZone = entry.UpdateZone;
         row.StartedAt = entry.StartTime.Ticks;
         row.ChangedAt = DateTime.UtcNow.Ticks;
         row.HostName = entry.HostName ?? "";

@@ -17,12 +17,16 @@ public static class InClusterClientExtensions
     {
         ArgumentNullException.ThrowIfNull(silo);
         silo.Services.Configure(configure ?? (static _ => { }));
-        silo.Services.TryAddSingleton<IGranaryClient>(static services => new GranaryClient(
-            new InProcessCalls(
-                services.GetRequiredService<InProcessAdapter>(),
-                services.GetRequiredService<IOptions<InClusterClientOptions>>().Value,
-                TimeProvider.System),
-            TimeProvider.System));
+        silo.Services.TryAdd(new InProcessClientRegistration(CreateClient));
         return silo;
+    }
+
+    private static GranaryClient CreateClient(IServiceProvider services)
+    {
+        var adapter = services.GetService<InProcessAdapter>() ?? throw new InvalidOperationException(
+            "silo.AddGranaryClient() needs a silo that GranaryHost has started. To use a separate server, remove that call, and call " +
+            "services.AddGranaryClient(options => options.Endpoints.Add(URL)).");
+        var options = services.GetRequiredService<IOptions<InClusterClientOptions>>().Value;
+        return new GranaryClient(new InProcessCalls(adapter, options, TimeProvider.System), TimeProvider.System);
     }
 }

@@ -13,9 +13,13 @@ namespace Granary.Server.InProcess;
 internal sealed class InProcessCalls(InProcessAdapter adapter, InClusterClientOptions options, TimeProvider time)
     : DirectCalls(options.CallTimeout, time)
 {
-    private readonly CallOrigin _origin = CallOrigin.InProcess(options.UserName);
+    private readonly CallOrigin _origin =
+        CallOrigin.InProcess(options.UserName) with { ApplicationCalls = adapter.ApplicationCalls.LongRunning };
 
-    protected override bool IsRetryable(CallKind kind, RpcException failure, int attempt) => !adapter.IsStopping && base.IsRetryable(kind, failure, attempt);
+    protected override bool IsRetryable(CallKind kind, RpcException failure, int attempt) =>
+        !adapter.ApplicationCalls.LongRunning.AreEnding && base.IsRetryable(kind, failure, attempt);
+
+    protected override void OnFailed(RpcException failure) => adapter.ApplicationCalls.RecordFailure(failure.Status);
 
     // The hub retains the keys, whose arrays belong to the caller.
     public override IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>

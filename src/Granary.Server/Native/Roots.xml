@@ -125,6 +125,7 @@
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.Identity.Session,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.KeyRanges.AuthRequest,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
+      <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.Replication.MemberPhase,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.Replication.ReplicatedRecords,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.Serialization.CallerSurrogate,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.Serialization.EtcdExceptionSurrogate,Granary.Grains.Abstractions]]" Dynamic="Required All" />
@@ -432,6 +433,7 @@
       <Type Name="Orleans.Serialization.Codecs.ValueTupleCopier`7[[System.String,System.Private.CoreLib],[System.String,System.Private.CoreLib],[System.String,System.Private.CoreLib],[System.String,System.Private.CoreLib],[System.String,System.Private.CoreLib],[System.String,System.Private.CoreLib],[System.String,System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.VersionSurrogate" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCodec`1[[Granary.Grains.KeyRanges.RangeChunk,Granary.Grains.Abstractions]]" Dynamic="Required All" />
+      <Type Name="Orleans.Serialization.Invocation.PooledResponseCodec`1[[Granary.Grains.Replication.MemberPhase,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCodec`1[[Granary.Grains.Replication.ReplicatedRecords,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCodec`1[[Orleans.Concurrency.Immutable`1[[Orleans.Dashboard.Model.DashboardCounters,Orleans.Dashboard]],Orleans.Core.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCodec`1[[Orleans.GrainDirectory.AddressAndTag,Orleans.Core]]" Dynamic="Required All" />
@@ -447,6 +449,7 @@
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCodec`1[[System.UInt64,System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCodec`1[[System.ValueTuple`2[[Orleans.Runtime.EnumerationResult,Orleans.Core.Abstractions],[System.Object,System.Private.CoreLib]],System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCopier`1[[Granary.Grains.KeyRanges.RangeChunk,Granary.Grains.Abstractions]]" Dynamic="Required All" />
+      <Type Name="Orleans.Serialization.Invocation.PooledResponseCopier`1[[Granary.Grains.Replication.MemberPhase,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCopier`1[[Granary.Grains.Replication.ReplicatedRecords,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCopier`1[[Orleans.Concurrency.Immutable`1[[Orleans.Dashboard.Model.DashboardCounters,Orleans.Dashboard]],Orleans.Core.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Invocation.PooledResponseCopier`1[[Orleans.GrainDirectory.AddressAndTag,Orleans.Core]]" Dynamic="Required All" />
@@ -471,6 +474,7 @@
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+ActivatorHolder`1[[Orleans.Placement.Rebalancing.RebalancingStatistics,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
+      <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Granary.Grains.Replication.MemberPhase,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Granary.Grains.Replication.ReplicatedRecords,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Granary.Grains.Serialization.CallerSurrogate,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Granary.Grains.Serialization.EtcdExceptionSurrogate,Granary.Grains.Abstractions]]" Dynamic="Required All" />
@@ -511,6 +515,7 @@
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[System.ValueTuple`2[[System.Collections.Immutable.ImmutableHashSet`1[[Orleans.Runtime.GrainId,Orleans.Core.Abstractions]],System.Collections.Immutable],[System.Int64,System.Private.CoreLib]],System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
+      <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Granary.Grains.Replication.MemberPhase,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Granary.Grains.Replication.ReplicatedRecords,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Grpc.Core.StatusCode,Grpc.Core.Api]]" Dynamic="Required All" />

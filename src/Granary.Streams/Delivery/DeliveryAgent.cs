@@ -28,7 +28,6 @@ internal sealed partial class DeliveryAgent(
     // Follows the keys of the explicit subscriptions. A change is acknowledged once it is in the table.
     private StreamCursor? _changes;
 
-    // This precedes the opening of the client ports, so an implicit subscription covers every write that they accept.
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
         foreach (var binding in bindings.All)

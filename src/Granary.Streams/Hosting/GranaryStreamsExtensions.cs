@@ -75,6 +75,7 @@ public static class GranaryStreamsExtensions
         services.AddSingleton<SubscriptionRegistry>().AddSingleton<CheckpointStore>();
         services.AddSingleton<IGrainPropertiesProvider, DeliveryProperties>().AddSingleton<PartitionOwnership>();
         services.AddSingleton<DeliveryServices>().AddSingleton<DeliveryAgent>();
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ImplicitSubscriptionStart>();
         services.AddHostedService(static provider => provider.GetRequiredService<DeliveryAgent>());
         services.AddOptions<OrleansJsonSerializerOptions>().PostConfigure<KeyStreamProvider>(
             static (json, provider) => json.JsonSerializerSettings.Converters.Add(new KeyStreamJsonConverter(provider)));

@@ -1,0 +1,47 @@
+using System.Diagnostics.CodeAnalysis;
+using Granary.Hosting.Membership;
+using Orleans.Metadata;
+using Orleans.Runtime.Placement;
+
+namespace Granary.Hosting.Applications;
+
+/// <summary>Keeps Orleans' grains that use an application's providers, such as its PubSubStore, away from plain members.</summary>
+/// <remarks>A placement filter would appear in the manifest, and members of earlier releases would fail to resolve it.</remarks>
+internal sealed class ProviderGrainPlacement(SiloTraitCache traits) : IPlacementStrategyResolver, IPlacementDirector
+{
+    private static readonly string[] Classes =
+    [
+        "Orleans.Streams.PubSubRendezvousGrain", "Orleans.Providers.MemoryStreamQueueGrain", "Orleans.Runtime.Versions.VersionStoreGrain",
+    ];
+
+    public static void AddTo(IServiceCollection services)
+    {
+        services.AddSingleton<IPlacementStrategyResolver, ProviderGrainPlacement>();
+        services.AddKeyedSingleton<IPlacementDirector, ProviderGrainPlacement>(typeof(Strategy));
+    }
+
+    public bool TryResolvePlacementStrategy(
+        GrainType grainType, GrainProperties? properties, [MaybeNullWhen(false)] out PlacementStrategy result)
+    {
+        var grainClass = properties?.Properties.GetValueOrDefault(WellKnownGrainTypeProperties.FullTypeName);
+        result = Classes.Contains(grainClass) ? new Strategy() : null;
+        return result is not null;
+    }
+
+    public async Task<SiloAddress> OnAddActivation(PlacementStrategy strategy, PlacementTarget target, IPlacementContext context)
+    {
+        SiloAddress[] candidates = [.. context.GetCompatibleSilos(target).Shuffle()];
+        foreach (var silo in candidates)
+        {
+            var offered = await traits.Of(silo, CancellationToken.None);
+            if (offered.HasFlag(SiloTraits.Application))
+            {
+                return silo;
+            }
+        }
+
+        return candidates.Contains(context.LocalSilo) ? context.LocalSilo : candidates[0];
+    }
+
+    private sealed class Strategy : PlacementStrategy;
+}

@@ -1,0 +1,47 @@
+using Granary.Hosting.Membership;
+
+namespace Granary.Hosting.Applications;
+
+/// <summary>The lifecycle of a silo that the store shares with an application. <see cref="ApplicationLifecycle"/> explains it.</summary>
+internal sealed class SharedSiloLifecycle(ILogger<SiloLifecycleSubject> logger, ILocalSiloDetails silo, IServiceProvider services)
+    : IndependentSiloLifecycle(logger, silo, probesSilos: true)
+{
+    private const int MaxStatusAttempts = 20;
+
+    private int _movedSteps;
+
+    public override IDisposable Subscribe(string observerName, int stage, ILifecycleObserver observer)
+    {
+        // One of these steps deactivates all grains. The other allows the silo to be stopped, which a failed start then needs.
+        if (observerName == typeof(Silo).FullName && stage is ServiceLifecycleStage.GrainDeactivation or ServiceLifecycleStage.BecomeActive)
+        {
+            _movedSteps++;
+            return base.Subscribe(observerName, ApplicationLifecycle.StoreStage - 1, observer);
+        }
+
+        var step = observerName == MembershipAgent ? new Step(observer.OnStart, token => UpdateStatus(observer, token)) : observer;
+        return base.Subscribe(observerName, stage, step);
+    }
+
+    public override Task OnStart(CancellationToken cancellationToken) =>
+        _movedSteps == 2 ? base.OnStart(cancellationToken) : throw OrleansInternals.Missing("the silo's own lifecycle steps");
+
+    // Silos that stop together conflict on the table's version. Orleans then sleeps for seconds, which the grains need for saving.
+    // An attempt that is left asleep writes nothing, because the tables of a stopping silo allow it less time than that.
+    private async Task UpdateStatus(ILifecycleObserver agent, CancellationToken cancellationToken)
+    {
+        var table = services.GetRequiredService<IMembershipTable>() as ObservedMembershipTable;
+        for (var attempt = 1; ; attempt++)
+        {
+            var conflict = table?.NextConflict;
+            var update = agent.OnStop(cancellationToken);
+            if (conflict is null || attempt == MaxStatusAttempts || await Task.WhenAny(update, conflict) == update)
+            {
+                await update;
+                return;
+            }
+
+            update.Ignore();
+        }
+    }
+}

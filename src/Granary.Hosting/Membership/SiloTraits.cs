@@ -1,0 +1,14 @@
+namespace Granary.Hosting.Membership;
+
+/// <summary>What a silo hosts. The values are stored in the membership table, so they never change.</summary>
+[Flags]
+internal enum SiloTraits
+{
+    None = 0,
+
+    /// <summary>Its replica grain reports the member's phase. Every silo that publishes its traits has this one.</summary>
+    ReportsPhase = 1,
+
+    Application = 2,
+    Reminders = 4,
+}
