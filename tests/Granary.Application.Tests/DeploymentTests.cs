@@ -1,0 +1,224 @@
+using Granary.Upgrade.Fixtures;
+
+namespace Granary.Application.Tests;
+
+/// <summary>Processes of a real application lose no state, reminder or event while an operator deploys, kills and scales them.</summary>
+[Trait(Tier.Name, Tier.Native)]
+public sealed class DeploymentTests
+{
+    private ShopCluster _cluster = null!;
+    private ShopLedger _ledger = null!;
+
+    private enum Step
+    {
+        DeployLeader,
+        DeployFollower,
+        Kill,
+        StopAll,
+        JoinVoter,
+        JoinLearner,
+        JoinPlain,
+        JoinReadReplica,
+        JoinWitness,
+    }
+
+    public static TheoryData<string> FixtureReleases =>
+        [.. Fixture.All.Where(static fixture => fixture.Name == Fixture.Application).Select(static fixture => fixture.Release)];
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public Task A_seeded_sequence_of_operations_loses_nothing_on_Raft() => RunSequence(ClusterEngine.Raft, Seeds.Next());
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Postgres)]
+    public Task A_seeded_sequence_of_operations_loses_nothing_on_PostgreSQL() => RunSequence(ClusterEngine.Postgres, Seeds.Next());
+
+    [Theory]
+    [InlineData(ClusterEngine.Raft)]
+    [InlineData(ClusterEngine.Postgres)]
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.GitHistory)]
+    public async Task An_application_on_the_last_release_is_upgraded_one_member_at_a_time(ClusterEngine engine)
+    {
+        var release = await Releases.Shop(Releases.Last, Cancellation);
+        await using var cluster = _cluster = await ShopCluster.Prepare(engine);
+        foreach (var shop in cluster.Founders)
+        {
+            // That release serves neither startup tasks nor deactivating grains.
+            shop.Server.Program = release;
+            shop.Server.Variables.Remove("SHOP_STARTUP_CART");
+        }
+
+        await Start();
+        foreach (var shop in cluster.Founders)
+        {
+            shop.Server.Program = ShopCluster.Program;
+            await _ledger.Serve(Other(shop), () => Restart(shop));
+            _ledger.RecordExit(shop, isClean: false);
+            await _ledger.Check(shop);
+
+            await Deploy(shop);
+            await _ledger.Check(Other(shop));
+        }
+    }
+
+    [Theory]
+    [InlineData("SHOP_DRAIN_SECONDS", 22)]
+    [InlineData("SHOP_OUTER_DRAIN_SECONDS", 8)]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task After_a_signal_to_all_a_slow_member_still_saves(string drain, int seconds)
+    {
+        await using var cluster = _cluster = await ShopCluster.Prepare(ClusterEngine.Raft);
+        cluster.Founders[0].Server.Variables[drain] = $"{seconds}";
+        await Start();
+
+        await StopAll();
+
+        await _ledger.Check(cluster.Founders[0]);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Plain_members_keep_the_quorum_for_the_only_application()
+    {
+        await using var cluster = _cluster = await ShopCluster.Prepare(ClusterEngine.Raft);
+        var shop = cluster.Founders[0];
+        shop.Server.Variables["SHOP_DRAIN_SECONDS"] = "4";
+        cluster.Founders[1..].ForEach(static plain => plain.Server.Program = null);
+        await Start();
+        await _ledger.AddUnsaved(shop);
+
+        await cluster.StopAll();
+        _ledger.RecordExit(shop, isClean: true);
+
+        await cluster.StartAll();
+        await _ledger.Check(shop);
+    }
+
+    [Theory]
+    [MemberData(nameof(FixtureReleases))]
+    public async Task The_state_reminders_and_subscriptions_of_a_release_stay_in_effect(string release)
+    {
+        var fixture = new Fixture(release, Fixture.Application);
+        await using var server = TestSupport.Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
+        fixture.ExtractTo(server.Home);
+        var shop = ShopCluster.AsShop(server);
+        await server.StartAgain(Cancellation);
+
+        Assert.Equal(fixture.ExpectedContent(), await FixtureShop.Read(shop));
+        Assert.Equal("3", await shop.Call("add", FixtureShop.ChunkedCart));
+        await shop.AwaitTick(FixtureShop.RemindedCart);
+        await shop.AwaitOrder(FixtureShop.PendingOrder);
+        Assert.Equal(1, await shop.VersionOf($"shipped/{FixtureShop.DeliveredOrder}"));
+    }
+
+    private static async Task Restart(ShopInstance shop)
+    {
+        await ShopCluster.Stop(shop.Server);
+        await shop.Server.StartAgain(Cancellation);
+    }
+
+    // With any store, Orleans can fail the call that a grain has in flight while it moves, or briefly activate the grain twice.
+    private static void AssertStoreFailedNoCall(IReadOnlyCollection<string> errors)
+    {
+        TestContext.Current.TestOutputHelper?.WriteLine($"{errors.Count} calls failed. {string.Join('\n', errors)}");
+        Assert.All(errors, static error => Assert.Matches("^(SiloUnavailable|OrleansMessageRejection|InconsistentState)Exception", error));
+        Assert.InRange(errors.Count, 0, ShopLedger.Customers);
+    }
+
+    private async Task RunSequence(ClusterEngine engine, int seed)
+    {
+        var random = new Random(seed);
+        var kinds = Enum.GetValues<Step>().Where(step => engine == ClusterEngine.Raft || step < Step.JoinReadReplica);
+        var steps = kinds.SelectMany(static step => Enumerable.Repeat(step, Tier.Count(quick: 1, full: 2))).ToArray();
+        random.Shuffle(steps);
+        await using var cluster = _cluster = await ShopCluster.Prepare(engine);
+        await Start();
+
+        foreach (var step in steps)
+        {
+            TestContext.Current.TestOutputHelper?.WriteLine($"{DateTime.UtcNow:O} {step}");
+            var leading = await cluster.Group.AwaitLeader(Generous, Cancellation);
+            var leader = cluster.Founders.Single(shop => shop.Server == leading);
+            var any = cluster.Founders[random.Next(cluster.Founders.Count)];
+            await (step switch
+            {
+                Step.DeployLeader => Deploy(leader),
+                Step.DeployFollower => Deploy(Other(leader)),
+                Step.Kill => Kill(any),
+                Step.StopAll => StopAll(),
+                _ => JoinAndLeave(step, any),
+            });
+            await _ledger.Check(any);
+        }
+    }
+
+    private async Task Start()
+    {
+        await _cluster.StartAll();
+        _ledger = await ShopLedger.Open(_cluster.Founders[0]);
+    }
+
+    private async Task Deploy(ShopInstance shop)
+    {
+        await _ledger.AddUnsaved(shop);
+        AssertStoreFailedNoCall(await _ledger.Serve(Other(shop), () => Restart(shop)));
+        _ledger.RecordExit(shop, isClean: true);
+    }
+
+    private async Task Kill(ShopInstance shop)
+    {
+        await _ledger.Serve(Other(shop), async () =>
+        {
+            await shop.Server.Kill(Cancellation);
+            await shop.Server.StartAgain(Cancellation);
+        });
+        _ledger.RecordExit(shop, isClean: false);
+    }
+
+    private async Task StopAll()
+    {
+        foreach (var shop in _cluster.Founders)
+        {
+            await _ledger.AddUnsaved(shop);
+        }
+
+        await _cluster.StopAll();
+        _cluster.Founders.ForEach(shop => _ledger.RecordExit(shop, isClean: true));
+        await _cluster.StartAll();
+    }
+
+    // The member leaves as the manual says: it stops, and is then removed.
+    private async Task JoinAndLeave(Step step, ShopInstance entry)
+    {
+        var joiner = _cluster.NewJoiner();
+        var shop = step is Step.JoinPlain or Step.JoinWitness ? null : ShopCluster.AsShop(joiner);
+        if (step is Step.JoinReadReplica or Step.JoinWitness)
+        {
+            joiner.Flags.Add(step == Step.JoinWitness ? "--witness" : "--read-replica");
+        }
+
+        if (step != Step.JoinReadReplica)
+        {
+            await _cluster.Add(joiner, isLearner: step == Step.JoinLearner);
+        }
+
+        AssertStoreFailedNoCall(await _ledger.Serve(entry, () => joiner.StartAgain(Cancellation)));
+        await ShopLedger.RegisterReminders(entry);
+        await _ledger.Check(entry);
+        await _ledger.AddUnsaved(shop ?? entry);
+        AssertStoreFailedNoCall(await _ledger.Serve(entry, async () =>
+        {
+            await ShopCluster.Stop(joiner);
+            await _cluster.Remove(joiner);
+        }));
+        if (shop is not null)
+        {
+            _ledger.RecordExit(shop, isClean: true);
+        }
+    }
+
+    private ShopInstance Other(ShopInstance shop) => _cluster.Founders.First(other => other != shop);
+}

@@ -1,0 +1,96 @@
+using System.Collections.Concurrent;
+
+namespace Granary.Application.Tests.Support;
+
+/// <summary>Makes the customers' calls, and checks that the shop still has everything that it has promised.</summary>
+internal sealed class ShopLedger
+{
+    public const int Customers = 6;
+
+    private static readonly string[] Reminded = [.. Enumerable.Range(0, 12).Select(static index => $"reminded-{index}")];
+    private static readonly string[] Busy = [.. Enumerable.Range(0, Customers).Select(static index => $"busy-{index}")];
+
+    // The least number of items in each cart. A failed call may have added one too.
+    private readonly ConcurrentDictionary<string, long> _items = new();
+    private readonly List<(string Cart, string Member)> _unsaved = [];
+    private int _carts;
+    private int _orders;
+
+    public static async Task<ShopLedger> Open(ShopInstance entry)
+    {
+        await RegisterReminders(entry);
+        await entry.AwaitSubscriptions();
+        return new ShopLedger();
+    }
+
+    public static Task RegisterReminders(ShopInstance entry) => Task.WhenAll(Reminded.Select(cart => entry.Call("remind", cart)));
+
+    /// <summary>Adds items that are saved only at deactivation, until several are on a member.</summary>
+    public async Task AddUnsaved(ShopInstance shop)
+    {
+        for (var attempt = 0; _unsaved.Count(one => one.Member == shop.Server.MemberName) < 5; attempt++)
+        {
+            Assert.True(attempt < 500, $"No grains are placed on {shop.Server.MemberName}.");
+            var cart = $"unsaved-{_carts++}";
+            _unsaved.Add((cart, await shop.Call("add-unsaved", cart)));
+        }
+    }
+
+    /// <summary>Records a member's exit. After a clean one, its unsaved items must be in the store.</summary>
+    public void RecordExit(ShopInstance shop, bool isClean)
+    {
+        foreach (var (cart, _) in _unsaved.Where(one => isClean && one.Member == shop.Server.MemberName))
+        {
+            _items[cart] = 1;
+        }
+
+        _unsaved.RemoveAll(one => one.Member == shop.Server.MemberName);
+    }
+
+    /// <summary>Keeps adding items and orders during a change. Returns the errors of the failed calls.</summary>
+    public async Task<IReadOnlyCollection<string>> Serve(ShopInstance entry, Func<Task> change)
+    {
+        ConcurrentBag<string> errors = [];
+        var changing = change();
+        var orders = Repeat(() => entry.Order($"{_orders++}"), TimeSpan.FromMilliseconds(500));
+        await Task.WhenAll([changing, orders, .. Busy.Select(cart => Repeat(() => Add(cart), TimeSpan.FromMilliseconds(100)))]);
+        return errors;
+
+        async Task Repeat(Func<Task> call, TimeSpan pause)
+        {
+            while (!changing.IsCompleted)
+            {
+                await call();
+                await Task.WhenAny(changing, Task.Delay(pause));
+            }
+        }
+
+        async Task Add(string cart)
+        {
+            try
+            {
+                await entry.Call("add", cart);
+                _items.AddOrUpdate(cart, 1, static (_, items) => items + 1);
+            }
+            catch (HttpRequestException exception)
+            {
+                errors.Add(exception.Message);
+            }
+        }
+    }
+
+    public async Task Check(ShopInstance entry)
+    {
+        await Task.WhenAll(Reminded.Select(entry.AwaitTick));
+        foreach (var (cart, promised) in _items)
+        {
+            var found = await entry.Count(cart);
+            Assert.True(found >= promised, $"The cart {cart} has {found} of {promised} items.");
+        }
+
+        for (var order = 0; order < _orders; order++)
+        {
+            await entry.AwaitOrder($"{order}");
+        }
+    }
+}
