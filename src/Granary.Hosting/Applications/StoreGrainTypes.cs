@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using System.Diagnostics.CodeAnalysis;
 using Granary.Grains.KeyRanges;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -7,6 +8,7 @@ using Orleans.Metadata;
 namespace Granary.Hosting.Applications;
 
 /// <summary>Distinguishes the grains that implement a store from all others on the silo.</summary>
+[UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "The classes are only read, and none is added.")]
 internal sealed class StoreGrainTypes(IOptions<GrainTypeOptions> grains, GrainTypeResolver resolver)
 {
     private readonly FrozenSet<GrainType> _types = grains.Value.Classes
