@@ -1,6 +1,7 @@
 using Granary.Aspire;
 using Granary.Client;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
 namespace Microsoft.Extensions.Hosting;
@@ -63,7 +64,9 @@ public static class AspireGranaryExtensions
 
         if (isKeyed)
         {
-            builder.Services.Configure<GranaryClientOptions>(name, Configure).AddKeyedSingleton<IGranaryClient>(
+            builder.Services.AddOptions<GranaryClientOptions>(name).Configure(Configure).PostConfigure<IServiceProvider>(
+                static (options, provider) => options.LoggerFactory ??= provider.GetService<ILoggerFactory>());
+            builder.Services.AddKeyedSingleton<IGranaryClient>(
                 name, (services, _) => new GranaryClient(services.GetRequiredService<IOptionsMonitor<GranaryClientOptions>>().Get(name)));
         }
         else

@@ -184,6 +184,9 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <summary>Closes the connections. Calls in progress fail.</summary>
     public void Dispose() => _calls.Dispose();
 
+    /// <summary>Returns a client whose calls pass through another layer.</summary>
+    internal GranaryClient Through(Func<ICalls, ICalls> wrap) => new(wrap(_calls), _time, _leaseTime);
+
     private async Task<(long Id, TimeSpan Granted, long SentAt)> Grant(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);

@@ -1,6 +1,8 @@
 using Granary.Client;
+using Granary.Client.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -27,7 +29,10 @@ public static class GrainCallClientExtensions
                 services.GetRequiredService<IOptions<GrainCallClientOptions>>().Value,
                 services.GetRequiredService<IOptions<StaticGatewayListProviderOptions>>().Value.Gateways.Count,
                 services.GetRequiredService<IOptions<ClientMessagingOptions>>().Value.MaxMessageBodySize,
-                TimeProvider.System),
+                TimeProvider.System)
+            {
+                Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(Telemetry.Name),
+            },
             TimeProvider.System));
         return builder;
     }

@@ -104,7 +104,11 @@ public sealed class AnswerTests : IAsyncLifetime
     {
         var calls = 0;
         var complete = Framed(new RangeResponse { Header = new ResponseHeader() });
-        _answer = context => ++calls == 1 ? Answer(context, Convert.FromHexString(body), status) : Answer(context, complete, "0");
+
+        // Among reads, only the client's probes have this header.
+        _answer = context => !context.Request.Headers.ContainsKey("hasleader") && ++calls == 1
+            ? Answer(context, Convert.FromHexString(body), status)
+            : Answer(context, complete, "0");
         Assert.Null(await _client.GetAsync("a", Cancellation));
         Assert.Equal(2, calls);
     }
@@ -125,6 +129,16 @@ public sealed class AnswerTests : IAsyncLifetime
             _answer = context => Answer(context, Framed(response), "0", piece);
             Assert.Equal(length, (await _client.GetAsync("a", Cancellation))!.Value.Length);
         }
+    }
+
+    [Fact]
+    public async Task An_update_with_an_unknown_outcome_is_not_repeated()
+    {
+        var empty = Framed(new RangeResponse { Header = new ResponseHeader() });
+        _answer = context => Answer(context, context.Request.Path == "/etcdserverpb.KV/Txn" ? [] : empty, "0");
+        var changes = 0;
+        var failure = await Assert.ThrowsAsync<GranaryException>(() => _client.UpdateAsync("a", _ => $"{++changes}", Cancellation));
+        Assert.Equal((true, 1), (failure.MayHaveHappened, changes));
     }
 
     [Fact]

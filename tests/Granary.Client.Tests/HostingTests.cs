@@ -41,6 +41,7 @@ public sealed class HostingTests(BothServers servers) : ClientTest(servers)
         {
             if (instrument.Meter.Name == "Granary.Client" && instrument.Name == "granary.client.call.duration")
             {
+                Assert.Contains(0.001, ((Histogram<double>)instrument).Advice!.HistogramBucketBoundaries!);
                 listener.EnableMeasurementEvents(instrument);
             }
         };

@@ -38,7 +38,7 @@ internal sealed class StoreAdministration(ICalls calls, TimeProvider time) : ISt
     {
         ArgumentNullException.ThrowIfNull(request);
         ArgumentNullException.ThrowIfNull(snapshot);
-        var member = new Affinity();
+        using var member = new Affinity();
         var create = new StoreCreateRequest(request) { UploadId = (ulong)Random.Shared.NextInt64(1, long.MaxValue) };
         var check = new StoreCreateRequest(create) { DryRun = true };
         await calls.InvokePinned(StoreMethods.Check, check, member, timeout: null, cancellationToken).ConfigureAwait(false);
@@ -75,7 +75,7 @@ internal sealed class StoreAdministration(ICalls calls, TimeProvider time) : ISt
     /// <summary>Lists at a member that has caught up. During an election, a plain listing may lack the change that is awaited.</summary>
     public async Task<StoreListResponse> ListCurrent(string? name, CancellationToken cancellationToken)
     {
-        var member = new Affinity();
+        using var member = new Affinity();
         var barrier = new MemberListRequest { Linearizable = true };
         await calls.InvokePinned(UnaryMethods.MemberList, barrier, member, timeout: null, cancellationToken).ConfigureAwait(false);
         var request = new StoreListRequest { Name = name ?? "" };

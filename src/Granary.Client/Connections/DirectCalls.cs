@@ -2,6 +2,8 @@ using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Protos;
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Client.Connections;
 
@@ -21,6 +23,8 @@ internal abstract class DirectCalls : ICalls
         GranaryClientOptions.ValidateCallTimeout(callTimeout);
         (CallTimeout, _time) = (callTimeout, time);
     }
+
+    public ILogger Logger { get; init; } = NullLogger.Instance;
 
     protected TimeSpan CallTimeout { get; }
 
@@ -46,7 +50,7 @@ internal abstract class DirectCalls : ICalls
             catch (RpcException exception)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                mayBeApplied |= Failures.IsOutcomeUnknown(exception);
+                mayBeApplied |= FailureRule.Of(exception).MayBeApplied;
                 if (IsRetryable(method.Kind, exception, attempt) && _time.GetElapsedTime(start) + delay < timeout)
                 {
                     await Task.Delay(delay, _time, cancellationToken).ConfigureAwait(false);

@@ -1,81 +1,121 @@
-using System.Net.Security;
-using Grpc.Core;
-using Grpc.Net.Client;
+using System.Diagnostics.CodeAnalysis;
 
 namespace Granary.Client.Connections;
 
-/// <summary>One server and the connections to it.</summary>
-internal sealed class Endpoint : IDisposable
+/// <summary>One configured address and its current connection. After a failure it probes until a connection to it serves.</summary>
+/// <remarks>The address may lead to several members, so a new connection can succeed where the old one fails.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "All connections close when Endpoints is disposed of.")]
+internal sealed class Endpoint
 {
-    private readonly GrpcChannel _channel;
+    // A balancer may choose the bad member repeatedly, so the first attempts are close together, and do not wait for each other.
+    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(3));
 
-    public Endpoint(string address, GranaryClientOptions options)
+    private readonly Lock _gate = new();
+    private readonly Endpoints _all;
+    private volatile Connection _current;
+    private volatile bool _isHealthy = true;
+    private int _connections;
+
+    public Endpoint(Endpoints all, string address)
     {
-        // With our own HttpClient, a call that finds no connection opens one itself, without gRPC's reconnect backoff.
-        var client = new HttpClient(Handler(options)) { Timeout = Timeout.InfiniteTimeSpan };
-        _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpClient = client, DisposeHttpClient = true, MaxReceiveMessageSize = null, MaxSendMessageSize = null });
-        Streams = _channel.CreateCallInvoker();
-        Unary = new UnaryCalls(Streams, options.ConnectTimeout);
-        Maintenance = new Protos.Maintenance.MaintenanceClient(Streams);
+        _all = all;
+        Address = address;
+        _current = new Connection(all, this, number: 0);
     }
 
-    public UnaryCalls Unary { get; }
+    public string Address { get; }
 
-    public CallInvoker Streams { get; }
+    public bool IsHealthy => _isHealthy;
 
-    public Protos.Maintenance.MaintenanceClient Maintenance { get; }
+    public Connection Current => _current;
 
-    public void Dispose()
+    /// <summary>Returns the current connection, which the caller disposes of.</summary>
+    public Connection Acquire()
     {
-        Unary.Dispose();
-        _channel.Dispose();
+        while (true)
+        {
+            var connection = _current;
+            if (connection.TryAcquire())
+            {
+                return connection;
+            }
+        }
     }
 
-    // A write may block for as long as the keep-alive settings allow the server to be silent.
-    private static TimeSpan WriteTimeout(GranaryClientOptions options)
+    public void MarkFailed(Connection connection, string reason)
     {
-        var (delay, timeout) = (options.KeepAlivePingDelay.TotalMilliseconds, options.KeepAlivePingTimeout.TotalMilliseconds);
-        var isUnlimited = delay < 0 || timeout < 0 || delay + timeout > int.MaxValue;
-        return isUnlimited ? Timeout.InfiniteTimeSpan : TimeSpan.FromMilliseconds(delay + timeout);
+        lock (_gate)
+        {
+            if (connection != _current || _all.Closed.IsCancellationRequested)
+            {
+                return;
+            }
+
+            if (connection.Transports.IsOutdated)
+            {
+                SwitchTo(NewConnection());
+                return;
+            }
+
+            if (!_isHealthy)
+            {
+                return;
+            }
+
+            _all.RecordFailure();
+            _isHealthy = false;
+        }
+
+        _ = BackgroundWork.Run(Recover);
+        _all.Settings.Logger.EndpointFailed(Address, reason);
     }
 
-    private static SocketsHttpHandler Handler(GranaryClientOptions options)
+    private Connection NewConnection() => new(_all, this, Interlocked.Increment(ref _connections));
+
+    private void SwitchTo(Connection connection)
     {
-        var (connectTimeout, writeTimeout) = (options.ConnectTimeout, WriteTimeout(options));
-        var handler = new SocketsHttpHandler
-        {
-            UseProxy = false,
-            AllowAutoRedirect = false,
-            UseCookies = false,
-            EnableMultipleHttp2Connections = true,
-            ConnectTimeout = connectTimeout,
-            PlaintextStreamFilter = (context, _) => new(context.NegotiatedHttpVersion.Major == 2
-                ? new Http2TransportStream(context.PlaintextStream, connectTimeout, writeTimeout)
-                : context.PlaintextStream),
-            KeepAlivePingDelay = options.KeepAlivePingDelay,
-            KeepAlivePingTimeout = options.KeepAlivePingTimeout,
+        var previous = _current;
+        _current = connection;
+        previous.Retire();
+    }
 
-            // Servers treat pings on a connection without calls as abuse.
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-        };
-        if (options.Tls is { } tls)
+    private async Task Recover()
+    {
+        var recovered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var ownProbe = Try(_current, isNew: false, recovered);
+        for (var delay = Backoff.First; !await recovered.Task.EndsWithin(delay).ConfigureAwait(false); delay = Backoff.Next(delay))
         {
-            handler.SslOptions = tls;
-            return handler;
+            await _all.WhenInUse().ConfigureAwait(false);
+            if (_all.Closed.IsCancellationRequested)
+            {
+                return;
+            }
+
+            ownProbe = ownProbe.IsCompleted ? Try(_current, isNew: false, recovered) : ownProbe;
+            _ = Try(NewConnection(), isNew: true, recovered);
         }
 
-        if (options.ClientCertificate is { } certificate)
-        {
-            handler.SslOptions.LocalCertificateSelectionCallback = (_, _, _, _, _) => certificate;
-        }
+        _all.Settings.Logger.EndpointRecovered(Address);
+    }
 
-        if (options.TrustedAuthorities.Count > 0)
+    private async Task Try(Connection connection, bool isNew, TaskCompletionSource recovered)
+    {
+        var serves = await connection.Health.Probe().ConfigureAwait(false);
+        lock (_gate)
         {
-            var authorities = options.TrustedAuthorities;
-            handler.SslOptions.CertificateChainPolicy = ChainTrust.Policy(authorities);
-            handler.SslOptions.RemoteCertificateValidationCallback = (_, server, chain, errors) => ChainTrust.AcceptsServer(server, chain, errors, authorities);
-        }
+            if (serves && recovered.TrySetResult())
+            {
+                if (isNew)
+                {
+                    SwitchTo(connection);
+                }
 
-        return handler;
+                _isHealthy = true;
+            }
+            else if (isNew)
+            {
+                connection.Retire();
+            }
+        }
     }
 }

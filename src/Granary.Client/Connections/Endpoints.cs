@@ -1,119 +1,107 @@
+using System.Diagnostics;
+using Grpc.Core;
+
 namespace Granary.Client.Connections;
 
-/// <summary>Selects endpoints round-robin, skipping those that are in backoff after a failure.</summary>
-internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) : IDisposable
+/// <summary>Selects the healthy endpoints in turn. <see cref="ConnectionHealth"/> describes the model of health.</summary>
+internal sealed class Endpoints : IDisposable
 {
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(3));
+    // How long after the last endpoint has failed a write waits for a healthy one, instead of risking an unknown outcome.
+    private static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(3);
 
-    private readonly Lock _lock = new();
+    // A client that has made no call for this long stops probing.
+    private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(30);
 
-    // The end and the length of each endpoint's backoff. The length doubles with each failure until the endpoint responds.
-    private readonly long[] _backoffEnds = new long[all.Count];
-    private readonly TimeSpan[] _backoffs = new TimeSpan[all.Count];
-    private int _last = Random.Shared.Next(all.Count);
-    private int _inBackoff;
+    private readonly CancellationTokenSource _closed = new();
+    private readonly Endpoint[] _all;
+    private readonly Tokens _tokens;
+    private int _last;
+    private long _failedAt;
+    private long _usedAt;
+    private TaskCompletionSource? _nextUse;
 
-    public int Count => all.Count;
-
-    /// <summary>Returns the next endpoint. If all are in backoff, returns the one whose backoff ends first.</summary>
-    /// <param name="backoff">The remaining backoff of that endpoint.</param>
-    public Endpoint Next(out TimeSpan backoff)
+    public Endpoints(IEnumerable<string> addresses, ConnectionSettings settings, Tokens tokens)
     {
-        backoff = TimeSpan.Zero;
-        if (Volatile.Read(ref _inBackoff) == 0)
-        {
-            return all[(int)((uint)Interlocked.Increment(ref _last) % (uint)all.Count)];
-        }
-
-        lock (_lock)
-        {
-            var now = time.GetTimestamp();
-            var best = -1;
-            for (var i = 1; i <= all.Count; i++)
-            {
-                var index = (int)((uint)(_last + i) % (uint)all.Count);
-                if (_backoffEnds[index] <= now)
-                {
-                    best = index;
-                    break;
-                }
-
-                best = best < 0 || _backoffEnds[index] < _backoffEnds[best] ? index : best;
-            }
-
-            _last = best;
-            backoff = _backoffEnds[best] > now ? time.GetElapsedTime(now, _backoffEnds[best]) : TimeSpan.Zero;
-            if (backoff == TimeSpan.Zero && _backoffs[best] != TimeSpan.Zero && _inBackoff < all.Count)
-            {
-                // One call probes the endpoint, which may take until its deadline. Meanwhile other calls use the healthy endpoints.
-                ExtendBackoff(best);
-            }
-
-            return all[best];
-        }
+        Settings = settings;
+        _tokens = tokens;
+        _all = [.. addresses.Select(address => new Endpoint(this, address))];
+        _last = Random.Shared.Next(_all.Length);
     }
 
-    /// <summary>Records that an endpoint did not respond.</summary>
-    public void Failed(Endpoint endpoint)
+    public ConnectionSettings Settings { get; }
+
+    /// <summary>Canceled when the client is disposed of.</summary>
+    public CancellationToken Closed => _closed.Token;
+
+    public int Count => _all.Length;
+
+    public bool HasHealthy => Array.Exists(_all, static endpoint => endpoint.IsHealthy);
+
+    /// <summary>Whether no endpoint is healthy, but one is likely to be soon.</summary>
+    public bool IsFailingOver => !HasHealthy && Stopwatch.GetElapsedTime(Interlocked.Read(ref _failedAt)) < FailoverTime;
+
+    /// <summary>Returns the next healthy endpoint that is not excluded. If there is none, all take turns.</summary>
+    public Endpoint Next(HashSet<Endpoint>? excluded = null)
     {
-        lock (_lock)
+        ThrowIfClosed();
+        var turn = (uint)Interlocked.Increment(ref _last);
+        var next = _all[turn % _all.Length];
+        if (next.IsHealthy && excluded is null)
         {
-            var index = IndexOf(endpoint);
-            if (_backoffs[index] == TimeSpan.Zero)
+            return next;
+        }
+
+        RecordUse();
+        return ChooseAnother(turn, excluded) ?? next;
+    }
+
+    /// <summary>Probes the healthy connections other than one. Returns the timestamp at which one of them last served.</summary>
+    public long ExamineOthers(Connection examined)
+    {
+        RecordUse();
+        var servedAt = 0L;
+        foreach (var endpoint in _all)
+        {
+            var connection = endpoint.Current;
+            if (endpoint.IsHealthy && connection != examined)
             {
-                _inBackoff++;
-            }
-            else if (_backoffEnds[index] > time.GetTimestamp())
-            {
-                // Concurrent calls fail together, which counts as one failure.
-                return;
-            }
-
-            ExtendBackoff(index);
-        }
-    }
-
-    /// <summary>Records that an endpoint responded.</summary>
-    public void Responded(Endpoint endpoint)
-    {
-        if (Volatile.Read(ref _inBackoff) == 0)
-        {
-            return;
-        }
-
-        lock (_lock)
-        {
-            var index = IndexOf(endpoint);
-            if (_backoffs[index] != TimeSpan.Zero)
-            {
-                _inBackoff--;
-                (_backoffs[index], _backoffEnds[index]) = (TimeSpan.Zero, 0);
+                connection.Health.Examine();
+                servedAt = Math.Max(servedAt, connection.Health.ServedAt);
             }
         }
+
+        return servedAt;
     }
 
-    public void Dispose()
+    public Metadata ProbeHeaders() => LeaderHeader.AddedTo(_tokens.Cached);
+
+    public void RecordFailure()
     {
-        foreach (var endpoint in all)
-        {
-            endpoint.Dispose();
-        }
+        Interlocked.Exchange(ref _failedAt, Stopwatch.GetTimestamp());
+        RecordUse();
     }
 
-    private void ExtendBackoff(int index)
+    /// <summary>While the client is idle, waits for its next call, without a timer that would keep it alive.</summary>
+    public Task WhenInUse()
     {
-        _backoffs[index] = Backoff.Next(_backoffs[index]);
-        _backoffEnds[index] = time.GetTimestamp() + (long)(_backoffs[index].TotalSeconds * time.TimestampFrequency);
+        var created = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var nextUse = Interlocked.CompareExchange(ref _nextUse, created, null) ?? created;
+        return Stopwatch.GetElapsedTime(Interlocked.Read(ref _usedAt)) < IdleTime ? Task.CompletedTask : nextUse.Task;
     }
 
-    private int IndexOf(Endpoint endpoint)
-    {
-        var index = 0;
-        while (all[index] != endpoint)
-        {
-            index++;
-        }
+    public void ThrowIfClosed() => ObjectDisposedException.ThrowIf(_closed.IsCancellationRequested, typeof(GranaryClient));
 
-        return index;
+    public void Dispose() => _closed.Cancel();
+
+    private Endpoint? ChooseAnother(uint turn, HashSet<Endpoint>? excluded)
+    {
+        var candidates = Array.FindAll(_all, endpoint => endpoint.IsHealthy && excluded?.Contains(endpoint) is not true);
+        return candidates.Length > 0 ? candidates[turn / _all.Length % candidates.Length] : null;
+    }
+
+    private void RecordUse()
+    {
+        Interlocked.Exchange(ref _usedAt, Stopwatch.GetTimestamp());
+        Interlocked.Exchange(ref _nextUse, null)?.SetResult();
     }
 }

@@ -3,11 +3,12 @@ using Grpc.Core;
 
 namespace Granary.Client.Connections;
 
-/// <summary>Classifies the errors of calls.</summary>
+/// <summary>Recognizes and converts the errors of calls. <see cref="FailureRule"/> decides what follows from them.</summary>
 internal static class Failures
 {
-    /// <summary>Whether the server is unavailable, so that another endpoint or a later retry may succeed.</summary>
-    public static bool IsUnavailable(RpcException exception) => exception.StatusCode == StatusCode.Unavailable || IsTransportFailure(exception);
+    public const string NoLeader = "etcdserver: no leader";
+    public const string LeaderChanged = "etcdserver: leader changed";
+    public const string TooManyRequests = "etcdserver: too many requests";
 
     /// <summary>Whether the request needs the leader and this server is not the leader. The request had no effect.</summary>
     public static bool IsNotLeader(RpcException exception) =>
@@ -35,9 +36,34 @@ internal static class Failures
         (exception is OperationCanceledException { InnerException: var inner } && (inner is TimeoutException || IsConnectTimeout(inner)))
         || HandshakeFailure(exception) is { InnerException: TimeoutException };
 
-    /// <summary>Whether a request that was sent may have been applied despite the error.</summary>
-    public static bool IsOutcomeUnknown(RpcException exception) =>
-        IsUnavailable(exception) || exception.StatusCode is StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.Unknown or StatusCode.Internal;
+    /// <summary>Describes a transport failure with its causes, because .NET's outer messages only refer to the inner ones.</summary>
+    public static string Describe(Exception failure)
+    {
+        var text = "";
+        for (var cause = failure; cause is not null; cause = cause.InnerException)
+        {
+            var message = cause.Message.Replace(", see inner exception", "", StringComparison.Ordinal);
+            if (!text.Contains(message, StringComparison.Ordinal))
+            {
+                text = $"{text} {message}".TrimStart();
+            }
+        }
+
+        return HandshakeFailure(failure) is null
+            ? text
+            : $"{text} If that persists, check the endpoint's scheme, and whether the server accepts the client's certificate.";
+    }
+
+    /// <summary>Throws if the caller has canceled. The inner exception says why the call had not succeeded by then.</summary>
+    public static void ThrowIfCanceled(GranaryException? lastFailure, CancellationToken cancellationToken)
+    {
+        if (lastFailure is not null && cancellationToken.IsCancellationRequested)
+        {
+            throw new OperationCanceledException($"The call was canceled after: {lastFailure.Message}", lastFailure, cancellationToken);
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+    }
 
     /// <summary>Converts an error into the exception that the caller sees.</summary>
     /// <param name="exception">The error of the last attempt.</param>

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Granary.Client.Connections;
 
 /// <summary>Controls when the writes of an HTTP/2 connection start, and how long they may block.</summary>
@@ -14,7 +16,8 @@ namespace Granary.Client.Connections;
 /// <param name="transport">The connection.</param>
 /// <param name="handshakeTimeout">How long the first request waits for the server's first frame.</param>
 /// <param name="writeTimeout">How long a write waits for space in the send buffer before the connection is closed.</param>
-internal sealed class Http2TransportStream(Stream transport, TimeSpan handshakeTimeout, TimeSpan writeTimeout) : Stream
+/// <param name="owner">Counts the received bytes, and tracks this stream until it is disposed of.</param>
+internal sealed class Http2TransportStream(Stream transport, TimeSpan handshakeTimeout, TimeSpan writeTimeout, Transports owner) : Stream
 {
     private const int FrameTypeOffset = 3;
     private const byte GoAway = 7;
@@ -38,10 +41,13 @@ internal sealed class Http2TransportStream(Stream transport, TimeSpan handshakeT
         set => throw new NotSupportedException();
     }
 
-    private bool IsEstablished => _outcome.Task is { IsCompleted: true, Result: null };
+    public bool IsEstablished => _outcome.Task is { IsCompleted: true, Result: null };
+
+    /// <summary>Fails the waiting requests as not sent. It has no effect once the server's first frame has arrived.</summary>
+    public void TimeOutHandshake() => Fail(new TimeoutException("The server accepted the connection, but did not respond in time."));
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
-        IsEstablished ? transport.ReadAsync(buffer, cancellationToken) : ReadDuringHandshake(buffer, cancellationToken);
+        IsEstablished ? ReadAndCount(buffer, cancellationToken) : ReadDuringHandshake(buffer, cancellationToken);
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
         !_isPrefaceSent ? WritePreface(buffer, cancellationToken)
@@ -65,10 +71,19 @@ internal sealed class Http2TransportStream(Stream transport, TimeSpan handshakeT
         if (disposing)
         {
             Fail(new ObjectDisposedException(nameof(Http2TransportStream)));
+            owner.Remove(this);
             transport.Dispose();
         }
 
         base.Dispose(disposing);
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<int> ReadAndCount(Memory<byte> buffer, CancellationToken cancellationToken)
+    {
+        var count = await transport.ReadAsync(buffer, cancellationToken).ConfigureAwait(false);
+        owner.CountReceived(count);
+        return count;
     }
 
     private async ValueTask<int> ReadDuringHandshake(Memory<byte> buffer, CancellationToken cancellationToken)
@@ -126,8 +141,7 @@ internal sealed class Http2TransportStream(Stream transport, TimeSpan handshakeT
         }
         catch (TimeoutException)
         {
-            // This has no effect if the server's frame has arrived in the meantime.
-            Fail(new TimeoutException("The server accepted the connection, but did not respond within the connect timeout."));
+            TimeOutHandshake();
         }
 
         if (await _outcome.Task.ConfigureAwait(false) is { } failure)

@@ -1,5 +1,7 @@
 using Google.Protobuf;
 using Granary.Protos;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Client.Connections;
 
@@ -40,4 +42,6 @@ internal interface ICalls : IDisposable
 
     /// <summary>Whether tokens come from the application, so that a rejected one may be replaced only later.</summary>
     bool HasTokenSource => false;
+
+    ILogger Logger => NullLogger.Instance;
 }

@@ -14,7 +14,14 @@ internal static class Telemetry
     private static readonly Meter Meter = new(Name);
 
     private static readonly Histogram<double> Duration = Meter.CreateHistogram<double>(
-        "granary.client.call.duration", "s", "Duration of calls, including retries.");
+        "granary.client.call.duration",
+        "s",
+        "Duration of calls, including retries.",
+        tags: null,
+        new InstrumentAdvice<double>
+        {
+            HistogramBucketBoundaries = [0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
+        });
 
     private static readonly Counter<long> Retries = Meter.CreateCounter<long>("granary.client.retries", "{retry}", "Call retries.");
 

@@ -4,10 +4,12 @@ using Grpc.Core;
 namespace Granary.Client.Connections;
 
 /// <summary>Caches the auth token. When a server rejects it, one request obtains a new token for all waiting calls.</summary>
-internal sealed class Tokens(
-    string? user, string? password, TokenSource? source, bool requiresAuthentication, Endpoints endpoints, TimeProvider time)
+internal sealed class Tokens(string? user, string? password, TokenSource? source, bool requiresAuthentication, TimeProvider time)
 {
     public const string PermissionDenied = "etcdserver: permission denied";
+
+    /// <summary>A member that has just joined may not know a new token. Repeated rejections usually have another cause.</summary>
+    public const int MaxRenewals = 3;
 
     // For some calls etcd reports these errors without a specific status code and with a prefix, so they are matched by text.
     private static readonly string[] RejectionTexts = ["invalid auth token", "user name is empty", "revision of auth store is old"];
@@ -19,6 +21,9 @@ internal sealed class Tokens(
     private readonly Lock _lock = new();
     private Metadata? _headers;
     private Task<Metadata>? _login;
+
+    /// <summary>The headers with the current token, if there is one.</summary>
+    public Metadata Cached => Volatile.Read(ref _headers) ?? None;
 
     private bool HasCredentials => user is not null || source is not null;
 
@@ -46,7 +51,7 @@ internal sealed class Tokens(
             {
                 if (source is { IsDue: true })
                 {
-                    _login ??= Observed(Refresh(endpoint, BackgroundTimeout, isBackground: true));
+                    _login ??= Observed(Refresh(endpoint, BackgroundTimeout));
                 }
 
                 return headers;
@@ -57,7 +62,7 @@ internal sealed class Tokens(
                 throw new RpcException(new Status(StatusCode.DeadlineExceeded, "The deadline expired before an auth token could be requested."));
             }
 
-            login = _login ??= Observed(Refresh(endpoint, timeout, isBackground: false));
+            login = _login ??= Observed(Refresh(endpoint, timeout));
         }
 
         try
@@ -110,7 +115,7 @@ internal sealed class Tokens(
         return login;
     }
 
-    private async Task<Metadata> Refresh(Endpoint endpoint, TimeSpan timeout, bool isBackground)
+    private async Task<Metadata> Refresh(Endpoint endpoint, TimeSpan timeout)
     {
         // Yield first: the caller still holds the lock, and may block its own thread.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
@@ -126,16 +131,6 @@ internal sealed class Tokens(
 
             return headers;
         }
-        catch (RpcException exception) when (Failures.IsUnavailable(exception) || exception.StatusCode == StatusCode.DeadlineExceeded)
-        {
-            // The endpoint's backoff also paces the retries of a token source that fails.
-            if (!isBackground)
-            {
-                endpoints.Failed(endpoint);
-            }
-
-            throw;
-        }
         finally
         {
             lock (_lock)
@@ -149,7 +144,8 @@ internal sealed class Tokens(
     {
         try
         {
-            var response = await endpoint.Unary.Call(
+            using var connection = endpoint.Acquire();
+            var response = await connection.Unary.Call(
                 UnaryMethods.Authenticate, new AuthenticateRequest { Name = user, Password = password }, None, timeout, CancellationToken.None).ConfigureAwait(false);
             return new Metadata { { "token", response.Token } };
         }

@@ -13,6 +13,12 @@ internal sealed record UnaryMethod<TRequest, TResponse>(string Name, CallKind Ki
     where TRequest : IMessage
     where TResponse : IMessage<TResponse>
 {
+    /// <summary>Whether the call can keep its member from serving, as a defragmentation does on etcd. It is never abandoned.</summary>
+    public bool MayStallMember { get; } = Name == "Maintenance/Defragment" || Name.StartsWith("StoreAdmin/", StringComparison.Ordinal);
+
+    /// <summary>Whether it changes keys. A member without a leader should reject it, instead of leaving its outcome unknown.</summary>
+    public bool RequiresLeader => Kind == CallKind.Write && Name.StartsWith("KV/", StringComparison.Ordinal);
+
     public Method<OutgoingRequest, TResponse> Grpc { get; } = new(
         MethodType.Unary,
         $"{Package}.{Name.Split('/')[0]}",

@@ -32,6 +32,7 @@ internal static class WatchCalls
     {
         var (revision, compactRevision) = (0L, 0L);
         var (isCreation, isCanceled, isFragment) = (false, false, false);
+        var clusterId = 0UL;
         var reason = "";
         var events = new WatchEvent[Count(response)];
         var read = 0;
@@ -40,7 +41,7 @@ internal static class WatchCalls
             switch (fields.Number)
             {
                 case 1:
-                    revision = Revision(fields.Bytes);
+                    revision = ReadHeader(fields.Bytes, out clusterId);
                     break;
                 case 3:
                     isCreation = fields.Value != 0;
@@ -66,6 +67,7 @@ internal static class WatchCalls
         return new WatchPart
         {
             StoreRevision = revision,
+            ClusterId = clusterId,
             IsCreation = isCreation,
             Refusal = isCanceled ? reason : null,
             CompactRevision = compactRevision,
@@ -85,11 +87,14 @@ internal static class WatchCalls
         return count;
     }
 
-    private static long Revision(ReadOnlySpan<byte> header)
+    // Returns the revision.
+    private static long ReadHeader(ReadOnlySpan<byte> header, out ulong clusterId)
     {
+        clusterId = 0;
         var revision = 0L;
         for (var fields = new WireFields(header); fields.Next();)
         {
+            clusterId = fields.Number == 1 ? (ulong)fields.Value : clusterId;
             revision = fields.Number == 3 ? fields.Value : revision;
         }
 

@@ -3,10 +3,12 @@ using Granary.Protos;
 namespace Granary.Client;
 
 /// <summary>One watch response from a server. It may contain only a fragment of a revision.</summary>
-internal sealed class WatchPart
+internal sealed record WatchPart
 {
     /// <summary>The store's revision when the response was created.</summary>
     public long StoreRevision { get; init; }
+
+    public ulong ClusterId { get; init; }
 
     /// <summary>Whether this response confirms that the watch was created.</summary>
     public bool IsCreation { get; init; }
@@ -25,6 +27,7 @@ internal sealed class WatchPart
     public static WatchPart Of(WatchResponse response) => new()
     {
         StoreRevision = response.Header?.Revision ?? 0,
+        ClusterId = response.Header?.ClusterId ?? 0,
         IsCreation = response.Created,
         Refusal = response.Canceled ? response.CancelReason : null,
         CompactRevision = response.CompactRevision,

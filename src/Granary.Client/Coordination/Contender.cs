@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Granary.Client;
 
 /// <summary>
@@ -6,6 +8,9 @@ namespace Granary.Client;
 /// </summary>
 internal sealed class Contender(IGranaryClient client, Bytes name, GranaryLease lease)
 {
+    private const long WarningIntervalMilliseconds = 60_000;
+
+    private static readonly ConditionalWeakTable<IGranaryClient, StrongBox<long>> NextWarnings = [];
     private static readonly TimeSpan MonitorRetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly KeyRange _all = All(name);
@@ -19,20 +24,20 @@ internal sealed class Contender(IGranaryClient client, Bytes name, GranaryLease 
     /// <summary>The range of all contenders' keys for a name.</summary>
     public static KeyRange All(Bytes name) => KeyRange.Prefix(name.With("/"));
 
-    /// <summary>Creates this contender's key. Idempotent.</summary>
-    /// <returns>Whether this contender is already first.</returns>
-    public async Task<bool> Enter(Bytes value, CancellationToken cancellationToken)
+    /// <summary>Creates this contender's key, and returns whether it is already first. Idempotent.</summary>
+    /// <remarks>A contender that will not wait creates no key behind another one, where it would block other attempts.</remarks>
+    public async Task<bool> Enter(Bytes value, bool waits, CancellationToken cancellationToken)
     {
         var oldest = Op.Range(_all, new RangeOptions { Limit = 1, SortBy = SortTarget.CreateRevision });
-        var entered = await Retry.UntilResponse(
-            () => client.Txn()
-                .If(When.IsMissing(Key))
-                .Then(Op.Put(Key, value, new PutOptions { LeaseId = lease.Id }), oldest)
-                .Else(Op.Range(Key), oldest)
-                .CommitAsync(cancellationToken),
-            cancellationToken).ConfigureAwait(false);
-        _entered = entered.HasSucceeded ? entered.Revision : entered.Results[0].Range!.KeyValues[0].CreateRevision;
-        return entered.Results[1].Range!.KeyValues[0].Key == Key;
+        var txn = client.Txn()
+            .If(When.CreateRevision(waits ? Key : _all) == 0)
+            .Then(Op.Put(Key, value, new PutOptions { LeaseId = lease.Id }), oldest)
+            .Else(Op.Range(Key), oldest);
+        var entered = await Retry.UntilResponse(() => txn.CommitAsync(cancellationToken), cancellationToken).ConfigureAwait(false);
+        _entered = entered.Results[0].Range?.KeyValues is [var existing] ? existing.CreateRevision : entered.Revision;
+        var first = entered.Results[1].Range!.KeyValues[0];
+        WarnIfForeign(first);
+        return first.Key == Key;
     }
 
     /// <summary>Waits until this contender is first. It keeps its position for as long as its key exists.</summary>
@@ -53,6 +58,7 @@ internal sealed class Contender(IGranaryClient client, Bytes name, GranaryLease 
                 return;
             }
 
+            WarnIfForeign(last.KeyValues[1]);
             await TryWaitForDeletion(last.KeyValues[1].Key, last.Revision, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -84,12 +90,29 @@ internal sealed class Contender(IGranaryClient client, Bytes name, GranaryLease 
         }
     }
 
+    private void WarnIfForeign(KeyValue ahead)
+    {
+        var isContender = ahead.LeaseId != 0 && !ahead.Key.Span[_all.Key.Length..].Contains((byte)'/');
+        if (isContender)
+        {
+            return;
+        }
+
+        var nextWarning = NextWarnings.GetOrCreateValue(client);
+        if (Environment.TickCount64 >= nextWarning.Value)
+        {
+            nextWarning.Value = Environment.TickCount64 + WarningIntervalMilliseconds;
+            lease.Logger.BlockedByForeignKey(name, ahead.Key);
+        }
+    }
+
     /// <summary>Waits for the deletion of a key after a revision; returns false if a compaction hides whether there was one.</summary>
     private async Task<bool> TryWaitForDeletion(Bytes key, long revision, CancellationToken cancellationToken)
     {
         try
         {
-            await foreach (var _ in client.WatchAsync(key, new WatchOptions { StartRevision = revision + 1, ExcludePuts = true }, cancellationToken).ConfigureAwait(false))
+            var options = WatchOptions.After(revision) with { ExcludePuts = true };
+            await foreach (var _ in client.WatchAsync(key, options, cancellationToken).ConfigureAwait(false))
             {
                 return true;
             }

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Granary.Client.Connections;
 
 namespace Granary.Client;
 
@@ -82,11 +83,12 @@ public static class GranaryCoordination
     public static async IAsyncEnumerable<KeyValue?> ObserveLeaderAsync(
         this IGranaryClient client, Bytes election, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        var (leader, revision) = await Leader(client, election, cancellationToken).ConfigureAwait(false);
+        var firstRead = Retry.WhileThrottled(() => Leader(client, election, cancellationToken), cancellationToken);
+        var (leader, revision) = await firstRead.ConfigureAwait(false);
         yield return leader;
         while (true)
         {
-            var options = new WatchOptions { StartRevision = revision + 1 };
+            var options = WatchOptions.After(revision);
             await using var updates = client.WatchAsync(Contender.All(election), options, cancellationToken)
                 .GetAsyncEnumerator(cancellationToken);
             var hasNext = true;
@@ -96,7 +98,7 @@ public static class GranaryCoordination
                 hasNext = await updates.HasNext().ConfigureAwait(false);
                 var before = leader;
                 (leader, revision) = await Retry.UntilResponse(() => Leader(client, election, cancellationToken), cancellationToken).ConfigureAwait(false);
-                if (leader?.ModRevision != before?.ModRevision)
+                if (leader?.ModRevision != before?.ModRevision || leader?.Key != before?.Key)
                 {
                     yield return leader;
                 }
@@ -115,12 +117,13 @@ public static class GranaryCoordination
         where T : class
     {
         ArgumentNullException.ThrowIfNull(client);
-        var lease = await client.GrantLeaseAsync(timeToLive ?? DefaultTimeToLive, cancellationToken).ConfigureAwait(false);
+        Task<GranaryLease> Grant() => client.GrantLeaseAsync(timeToLive ?? DefaultTimeToLive, cancellationToken);
+        var lease = await Retry.WhileThrottled(Grant, cancellationToken).ConfigureAwait(false);
         try
         {
             var contender = new Contender(client, name, lease);
             using var either = CancellationTokenSource.CreateLinkedTokenSource(lease.Lost, cancellationToken);
-            var isFirst = await contender.Enter(value, either.Token).ConfigureAwait(false);
+            var isFirst = await contender.Enter(value, waits, either.Token).ConfigureAwait(false);
             if (!isFirst && waits)
             {
                 await contender.WaitUntilFirst(either.Token).ConfigureAwait(false);
@@ -146,11 +149,12 @@ public static class GranaryCoordination
                 throw new LeaseLostException(lease.Id);
             }
 
-            cancellationToken.ThrowIfCancellationRequested();
+            Failures.ThrowIfCanceled(exception.InnerException as GranaryException, cancellationToken);
             throw;
         }
 
-        await lease.DisposeAsync().AsTask().WaitAsync(cancellationToken).ConfigureAwait(false);
+        // The lease has no key, so nothing depends on its revocation.
+        await lease.DisposeAsync().AsTask().EndsWithin(MaxRevokeWait).ConfigureAwait(false);
         return null;
     }
 

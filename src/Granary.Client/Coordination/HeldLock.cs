@@ -22,6 +22,10 @@ public sealed class HeldLock : IAsyncDisposable
     /// <summary>Canceled when the lock is released or lost: its key was deleted, its lease was revoked, or no server was reachable for its TTL.</summary>
     public CancellationToken Lost => _lease.Lost;
 
+    /// <summary>Throws if the lock is lost or released. It also checks the clock, so it detects a pause of this process.</summary>
+    /// <exception cref="LeaseLostException">Another client may have the lock.</exception>
+    public void ThrowIfLost() => _lease.ThrowIfLost();
+
     /// <summary>Releases the lock.</summary>
     public ValueTask DisposeAsync() => _lease.DisposeAsync();
 }

@@ -21,6 +21,10 @@ public sealed class Leadership : IAsyncDisposable
     /// <summary>Canceled when the leadership is lost or the leader resigns.</summary>
     public CancellationToken Lost => _lease.Lost;
 
+    /// <summary>Throws if the leadership is lost or released. It also checks the clock, so it detects a pause of this process.</summary>
+    /// <exception cref="LeaseLostException">Another client may have the leadership.</exception>
+    public void ThrowIfLost() => _lease.ThrowIfLost();
+
     /// <summary>Changes the value that the leader publishes.</summary>
     /// <exception cref="LeaseLostException">This client is no longer the leader. The value is unchanged.</exception>
     public async Task ProclaimAsync(Bytes value, CancellationToken cancellationToken = default)

@@ -1,24 +1,41 @@
+using Granary.Client.Connections;
+
 namespace Granary.Client;
 
-/// <summary>Retries a request until the server responds, for callers that would otherwise lose their state or queue position.</summary>
+/// <summary>Retries beyond a call's timeout, for callers that would otherwise lose their state or their position in a queue.</summary>
 internal static class Retry
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
 
-    /// <param name="request">An idempotent request.</param>
-    /// <param name="cancellationToken">A token that cancels the retries.</param>
-    public static async Task<T> UntilResponse<T>(Func<Task<T>> request, CancellationToken cancellationToken)
+    /// <summary>Repeats an idempotent request until a server has evaluated it.</summary>
+    public static Task<T> UntilResponse<T>(Func<Task<T>> request, CancellationToken cancellationToken) =>
+        While(static failure => failure.MayHaveHappened || failure.IsTransient, request, cancellationToken);
+
+    /// <summary>Repeats a request while a rate limit rejects it. An outage still fails it.</summary>
+    public static Task<T> WhileThrottled<T>(Func<Task<T>> request, CancellationToken cancellationToken) =>
+        While(static failure => failure.IsThrottled, request, cancellationToken);
+
+    private static async Task<T> While<T>(
+        Predicate<GranaryException> isRetryable, Func<Task<T>> request, CancellationToken cancellationToken)
     {
+        GranaryException? lastFailure = null;
         while (true)
         {
             try
             {
                 return await request().ConfigureAwait(false);
             }
-            catch (GranaryException exception) when (exception.MayHaveHappened || exception.IsTransient)
+            catch (GranaryException exception) when (isRetryable(exception))
             {
-                await Task.Delay(Interval, cancellationToken).ConfigureAwait(false);
+                lastFailure = exception;
             }
+            catch (OperationCanceledException) when (lastFailure is not null && cancellationToken.IsCancellationRequested)
+            {
+                // It is thrown again below, with its cause.
+            }
+
+            await Task.Delay(Interval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Failures.ThrowIfCanceled(lastFailure, cancellationToken);
         }
     }
 }

@@ -1,3 +1,4 @@
+using Granary.Client.Connections;
 using Grpc.Core;
 
 namespace Granary.Client;
@@ -27,7 +28,10 @@ public class GranaryException : Exception
     public bool MayHaveHappened => GetNumber(nameof(MayHaveHappened)) != 0;
 
     /// <summary>Whether the error is transient: a retry may succeed later or on another server.</summary>
-    internal bool IsTransient => StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
+    internal bool IsTransient => StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded || IsThrottled;
+
+    /// <summary>Whether a rate limit or an overload has rejected the request.</summary>
+    internal bool IsThrottled => Message == Failures.TooManyRequests;
 
     // The properties are kept in Data, because Orleans' exception codec transmits Data but no fields.
     private protected void SetNumber(string property, long value) => Data[$"Granary.{property}"] = value;

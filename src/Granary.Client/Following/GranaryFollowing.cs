@@ -1,14 +1,18 @@
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
+using Grpc.Core;
 
 namespace Granary.Client;
 
 /// <summary>Maintains an up-to-date copy of a key range in memory.</summary>
 public static class GranaryFollowing
 {
+    private const int PageSize = 1000;
+
     /// <summary>
     /// Yields the contents of a range, then the new contents after each update. It resumes automatically after a lost connection, a server
     /// failure or a compaction. After a compaction it skips intermediate states, but every state it yields is consistent.
+    /// If the store is restored or replaced, it reads the range again, and the revision can go back.
     /// </summary>
     /// <param name="client">The client.</param>
     /// <param name="range">The key range. All of its key-values are kept in memory.</param>
@@ -28,12 +32,12 @@ public static class GranaryFollowing
         ArgumentNullException.ThrowIfNull(client);
         while (true)
         {
-            var state = await Retry.UntilResponse(() => Read(client, range, cancellationToken), cancellationToken).ConfigureAwait(false);
+            var (state, cluster) = await Read(client, range, cancellationToken).ConfigureAwait(false);
             yield return state;
-            var options = new WatchOptions { StartRevision = state.Revision + 1 };
+            var options = WatchOptions.After(state.Revision, cluster);
             await using var updates = client.WatchAsync(range, options, cancellationToken).GetAsyncEnumerator(cancellationToken);
 
-            // If the next revision has been compacted, the outer loop reads the whole range again.
+            // After a compaction or a reset of the store, the outer loop reads the whole range again.
             while (await updates.HasNext().ConfigureAwait(false))
             {
                 state = state.With(updates.Current);
@@ -42,25 +46,32 @@ public static class GranaryFollowing
         }
     }
 
-    private static async Task<RangeState> Read(IGranaryClient client, KeyRange range, CancellationToken cancellationToken)
+    private static async Task<(RangeState, ulong Cluster)> Read(IGranaryClient client, KeyRange range, CancellationToken cancellationToken)
     {
         while (true)
         {
+            var first = await ReadPage(range, revision: 0).ConfigureAwait(false);
+            var keyValues = first.KeyValues.ToList();
             try
             {
-                var newest = await client.RangeAsync(range, new RangeOptions { Limit = 1, KeysOnly = true }, cancellationToken).ConfigureAwait(false);
-                var keyValues = ImmutableSortedDictionary.CreateBuilder<Bytes, KeyValue>();
-                await foreach (var keyValue in client.EnumerateAsync(range, newest.Revision, cancellationToken: cancellationToken).ConfigureAwait(false))
+                for (var page = first; page.HasMore; keyValues.AddRange(page.KeyValues))
                 {
-                    keyValues.Add(keyValue.Key, keyValue);
+                    page = await ReadPage(range.After(keyValues[^1].Key), first.Revision).ConfigureAwait(false);
                 }
-
-                return new RangeState(newest.Revision, keyValues.ToImmutable());
             }
-            catch (CompactedException)
+            catch (GranaryException exception) when (exception.StatusCode == StatusCode.OutOfRange)
             {
-                // The revision was compacted during the read; retry at a later one.
+                // The revision was compacted during the read, or the store was reset.
+                continue;
             }
+
+            var sorted = keyValues.ToImmutableSortedDictionary(static keyValue => keyValue.Key, static keyValue => keyValue);
+            return (new RangeState(first.Revision, sorted), first.ClusterId);
         }
+
+        // Each page is retried alone, or a large range could never be read at a rate limit.
+        Task<RangeResult> ReadPage(KeyRange rest, long revision) => Retry.UntilResponse(
+            () => client.RangeAsync(rest, new RangeOptions { Limit = PageSize, Revision = revision }, cancellationToken),
+            cancellationToken);
     }
 }

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
 namespace Granary.Client;
@@ -20,7 +21,8 @@ public static class GranaryClientExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(configure);
-        services.Configure(configure);
+        services.AddOptions<GranaryClientOptions>().Configure(configure).PostConfigure<IServiceProvider>(
+            static (options, provider) => options.LoggerFactory ??= provider.GetService<ILoggerFactory>());
         services.TryAddSingleton<IGranaryClient>(static provider => new GranaryClient(provider.GetRequiredService<IOptions<GranaryClientOptions>>().Value));
         return services;
     }

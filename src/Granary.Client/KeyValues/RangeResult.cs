@@ -9,9 +9,14 @@ namespace Granary.Client;
 /// <param name="Count">The number of keys in the range, regardless of the limit.</param>
 public sealed record RangeResult(long Revision, IReadOnlyList<KeyValue> KeyValues, bool HasMore, long Count)
 {
+    internal ulong ClusterId { get; private init; }
+
     internal static RangeResult Of(RangeResponse response) => new(
         response.Header?.Revision ?? 0,
         [.. response.Kvs.Select(KeyValue.Of)],
         response.More,
-        response.Count);
+        response.Count)
+    {
+        ClusterId = response.Header?.ClusterId ?? 0,
+    };
 }

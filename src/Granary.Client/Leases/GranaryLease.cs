@@ -1,5 +1,7 @@
 using Granary.Client.Connections;
 using Granary.Protos;
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
 
 namespace Granary.Client;
 
@@ -8,6 +10,8 @@ namespace Granary.Client;
 /// </summary>
 public sealed class GranaryLease : IAsyncDisposable
 {
+    private const string NotRenewed = "it was not renewed in time, because no server responded or this process was too busy";
+
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan MaxWait = TimeSpan.FromDays(1);
     private static readonly TimeSpan MaxMargin = TimeSpan.FromSeconds(1);
@@ -17,11 +21,15 @@ public sealed class GranaryLease : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _disposing = new();
     private readonly CancellationTokenSource _lost = new();
+    private readonly IDisposable _deadline;
     private readonly Task _renewing;
 
     // When the last successful grant or renewal was sent. The lease cannot expire earlier than one TTL after this.
     private long _renewedAt;
+    private int _isLost;
     private int _isDisposed;
+    private Thread? _signalingThread;
+    private bool _isDisposedInCallback;
     private Task _monitoring = Task.CompletedTask;
 
     // The server reported that the lease is gone. A lease that is lost only by this client's clock may still exist.
@@ -29,8 +37,13 @@ public sealed class GranaryLease : IAsyncDisposable
 
     internal GranaryLease(ICalls calls, TimeProvider time, long id, TimeSpan timeToLive, long granted)
     {
-        (_calls, _time, Id, TimeToLive, _renewedAt) = (calls, time, id, timeToLive, granted);
+        _calls = calls;
+        _time = time;
+        _renewedAt = granted;
+        Id = id;
+        TimeToLive = timeToLive;
         Lost = _lost.Token;
+        _deadline = ExpiryWatchdog.Watch(() => Remaining, () => Lose(NotRenewed));
         _renewing = Task.Run(Renew);
     }
 
@@ -42,7 +55,8 @@ public sealed class GranaryLease : IAsyncDisposable
 
     /// <summary>
     /// Canceled when the lease is or may be gone: it was revoked, or it could not be renewed within its TTL. In the second case the
-    /// client's own clock cancels the token shortly before the server can expire the lease.
+    /// client's own clock cancels the token shortly before the server can expire the lease, even if the thread pool is busy.
+    /// After a loss, callbacks run on a thread of their own, and may dispose of the lease.
     /// </summary>
     public CancellationToken Lost { get; }
 
@@ -53,7 +67,12 @@ public sealed class GranaryLease : IAsyncDisposable
     /// <exception cref="LeaseLostException">The lease is lost.</exception>
     public void ThrowIfLost()
     {
-        if (Lost.IsCancellationRequested || Remaining <= TimeSpan.Zero)
+        if (Remaining <= TimeSpan.Zero)
+        {
+            Lose(NotRenewed);
+        }
+
+        if (IsLost)
         {
             throw new LeaseLostException(Id);
         }
@@ -67,36 +86,28 @@ public sealed class GranaryLease : IAsyncDisposable
             return;
         }
 
-        await _disposing.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(_renewing, _monitoring).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-
-        // Work under this lease must be canceled before the next holder can start.
-        await _lost.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!_isExpired)
+        // Work under this lease must be canceled before the next holder can start, so a callback does not delay the other ones.
+        if (Thread.CurrentThread == _signalingThread)
         {
-            using var timeout = new CancellationTokenSource(Min(TimeToLive, MaxRevokeWait), _time);
-            try
-            {
-                await _calls.Invoke(UnaryMethods.LeaseRevoke, new LeaseRevokeRequest { ID = Id }, timeout.Token).ConfigureAwait(false);
-            }
-            catch (Exception exception) when (exception is GranaryException or OperationCanceledException or ObjectDisposedException)
-            {
-                // The lease is already gone, or will expire.
-            }
+            _isDisposedInCallback = true;
+            return;
         }
 
-        _disposing.Dispose();
-        _lost.Dispose();
+        Volatile.Write(ref _isLost, 1);
+        RunCallbacks();
+        await Release().ConfigureAwait(false);
     }
+
+    internal ILogger Logger => _calls.Logger;
 
     /// <summary>Also signals <see cref="Lost"/> when a monitor completes.</summary>
     internal void LoseWhen(Func<CancellationToken, Task> monitor) => _monitoring = Task.Run(async () =>
     {
         await monitor(_disposing.Token).ConfigureAwait(false);
-
-        // Not awaited, because a callback may dispose of this lease, which waits for this task.
-        _ = _lost.CancelAsync();
+        Lose("the key of its lock or election is gone");
     });
+
+    private bool IsLost => Volatile.Read(ref _isLost) != 0;
 
     // How much longer the holder may rely on the lease. A margin is subtracted, because signaling the loss takes time too.
     private TimeSpan Remaining => TimeToLive - Min(TimeToLive / 10, MaxMargin) - _time.GetElapsedTime(Volatile.Read(ref _renewedAt));
@@ -110,18 +121,77 @@ public sealed class GranaryLease : IAsyncDisposable
                 var wait = Min(TimeToLive / 3, MaxWait) - _time.GetElapsedTime(Volatile.Read(ref _renewedAt));
                 await Task.Delay(wait > TimeSpan.Zero ? wait : TimeSpan.Zero, _time, _disposing.Token).ConfigureAwait(false);
             }
-            while (await TryRenew().ConfigureAwait(false));
-        }
-        catch (OperationCanceledException) when (_disposing.IsCancellationRequested)
-        {
-            return;
+            while (!IsLost && await TryRenew().ConfigureAwait(false));
+            Lose(_isExpired ? "it has expired or was revoked" : NotRenewed);
         }
         catch (Exception)
         {
-            // The client was disposed of, so the lease can no longer be renewed.
+            // This has no effect if the lease itself was disposed of.
+            Lose("its client was disposed of");
         }
+    }
 
-        await _lost.CancelAsync().ConfigureAwait(false);
+    // A callback may block, or wait for this lease's disposal, so it can use neither the watchdog's thread nor a task of this class.
+    private void Lose(string reason)
+    {
+        if (Interlocked.Exchange(ref _isLost, 1) == 0)
+        {
+            new Thread(() => SignalLoss(reason)) { IsBackground = true, Name = "Granary lease loss" }.UnsafeStart();
+        }
+    }
+
+    private void SignalLoss(string reason)
+    {
+        // A logger may block or throw, so it runs elsewhere.
+        _ = Task.Run(() => Logger.LeaseLost(Id, reason));
+        _signalingThread = Thread.CurrentThread;
+        RunCallbacks();
+        if (_isDisposedInCallback)
+        {
+            _ = Release();
+        }
+    }
+
+    private void RunCallbacks()
+    {
+        try
+        {
+            _lost.Cancel();
+        }
+        catch (AggregateException exception)
+        {
+            _ = Task.Run(() => Logger.LossCallbackFailed(Id, exception));
+        }
+    }
+
+    private async Task Release()
+    {
+        _deadline.Dispose();
+        await Task.WhenAll(_disposing.CancelAsync(), _renewing, _monitoring).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _disposing.Dispose();
+        if (!_isExpired)
+        {
+            await Revoke().ConfigureAwait(false);
+        }
+    }
+
+    private async Task Revoke()
+    {
+        using var timeout = new CancellationTokenSource(Min(TimeToLive, MaxRevokeWait), _time);
+        var request = new LeaseRevokeRequest { ID = Id };
+        try
+        {
+            await Retry.WhileThrottled(() => _calls.Invoke(UnaryMethods.LeaseRevoke, request, timeout.Token), timeout.Token)
+                .ConfigureAwait(false);
+        }
+        catch (GranaryException exception) when (exception.StatusCode == StatusCode.NotFound)
+        {
+            // The lease is already gone.
+        }
+        catch (Exception exception) when (exception is GranaryException or OperationCanceledException or ObjectDisposedException)
+        {
+            Logger.LeaseNotRevoked(Id, exception.Message);
+        }
     }
 
     // Returns false if the lease is lost.
@@ -134,8 +204,12 @@ public sealed class GranaryLease : IAsyncDisposable
             {
                 var renewed = await _calls.Invoke(
                     UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = Id }, _disposing.Token, remaining).ConfigureAwait(false);
-                Volatile.Write(ref _renewedAt, sentAt);
                 _isExpired = renewed.TTL <= 0;
+                if (!_isExpired)
+                {
+                    Volatile.Write(ref _renewedAt, sentAt);
+                }
+
                 return !_isExpired;
             }
             catch (GranaryException)

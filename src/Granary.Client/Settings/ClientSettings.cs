@@ -1,7 +1,5 @@
 using System.Data.Common;
 using System.Globalization;
-using System.Security.Cryptography.X509Certificates;
-using Granary.Platform;
 using Microsoft.Extensions.Configuration;
 
 namespace Granary.Client;
@@ -76,20 +74,19 @@ internal static class ClientSettings
         options.KeepAlivePingTimeout = Time("KeepAlivePingTimeout") ?? options.KeepAlivePingTimeout;
         if (Text("CaFile") is { } caFile)
         {
-            var before = options.TrustedAuthorities.Count;
-            options.TrustedAuthorities.ImportFromPemFile(caFile);
-
-            // With no certificates the client would trust the system's CAs instead.
-            if (options.TrustedAuthorities.Count == before)
-            {
-                throw new ArgumentException($"CaFile {caFile} contains no certificate in PEM.");
-            }
+            options.CaFile = PemFile.OfAuthorities(caFile);
+            options.TrustedAuthorities.AddRange(options.CaFile.Certificates);
         }
 
-        options.ClientCertificate = Text("CertificateFile") is { } certificate
-            ? TlsKeys.MakeUsable(X509Certificate2.CreateFromPemFile(certificate, Text("KeyFile")))
-            : Text("KeyFile") is null ? options.ClientCertificate
-            : throw new ArgumentException("KeyFile needs CertificateFile.");
+        if (Text("CertificateFile") is { } certificateFile)
+        {
+            options.CertificateFile = PemFile.OfClient(certificateFile, Text("KeyFile"));
+            options.ClientCertificate = options.CertificateFile.Certificates[0];
+        }
+        else if (Text("KeyFile") is not null)
+        {
+            throw new ArgumentException("KeyFile needs CertificateFile.");
+        }
 
         string? Text(string name) => settings.GetValueOrDefault(name) is { Length: > 0 } text ? text : null;
 

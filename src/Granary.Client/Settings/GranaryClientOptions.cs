@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Logging;
 
 namespace Granary.Client;
 
@@ -57,6 +58,15 @@ public sealed class GranaryClientOptions
     /// <remarks>The client also closes a connection whose send buffer stays full for the sum of both keep-alive settings.</remarks>
     public TimeSpan KeepAlivePingTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>Creates the logger for failovers, lost leases and other events. <c>AddGranaryClient</c> sets the application's.</summary>
+    public ILoggerFactory? LoggerFactory { get; set; }
+
+    /// <summary>The file from which a connection string has added to <see cref="TrustedAuthorities"/>.</summary>
+    internal PemFile? CaFile { get; set; }
+
+    /// <summary>The files from which a connection string has set <see cref="ClientCertificate"/>.</summary>
+    internal PemFile? CertificateFile { get; set; }
+
     /// <summary>Complete TLS settings, which replace <see cref="ClientCertificate"/> and <see cref="TrustedAuthorities"/>.</summary>
     internal SslClientAuthenticationOptions? Tls { get; init; }
 
@@ -104,6 +114,17 @@ public sealed class GranaryClientOptions
         }
 
         ValidateCallTimeout(CallTimeout);
+        ValidateOptionalTime(nameof(ConnectTimeout), ConnectTimeout, TimeSpan.FromMilliseconds(1));
+        ValidateOptionalTime(nameof(KeepAlivePingDelay), KeepAlivePingDelay, TimeSpan.FromSeconds(1));
+        ValidateOptionalTime(nameof(KeepAlivePingTimeout), KeepAlivePingTimeout, TimeSpan.FromSeconds(1));
+
+        static void ValidateOptionalTime(string name, TimeSpan time, TimeSpan shortest)
+        {
+            if (time < shortest && time != Timeout.InfiniteTimeSpan)
+            {
+                throw new ArgumentOutOfRangeException(name, $"{name} is {time}: it must be at least {shortest}, or infinite.");
+            }
+        }
     }
 
     /// <summary>Checks the call timeout of any transport.</summary>

@@ -22,6 +22,16 @@ public sealed record WatchOptions
     /// </summary>
     public bool ReportProgress { get; init; }
 
+    /// <summary>A revision that the store has reported, or 0. Unlike the start revision, it cannot be in the future.</summary>
+    internal long KnownRevision { get; private init; }
+
+    /// <summary>The cluster that has reported that revision, or 0 if it is unknown.</summary>
+    internal ulong KnownCluster { get; private init; }
+
+    /// <summary>Returns the options of a watch that continues a read.</summary>
+    internal static WatchOptions After(long revision, ulong cluster = 0) =>
+        new() { StartRevision = revision + 1, KnownRevision = revision, KnownCluster = cluster };
+
     internal WatchCreateRequest Request(KeyRange range, long start)
     {
         var request = new WatchCreateRequest

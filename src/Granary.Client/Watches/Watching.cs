@@ -11,17 +11,21 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
     // A server may not know a token, and that can happen repeatedly while servers join and leave.
     private const int MaxRejections = 3;
 
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(2));
+    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(1));
 
     // Events received but not yet delivered: the rest of their revision may be in the next fragment.
     private readonly List<WatchEvent> _pending = [];
 
     // The revision to resume from, or 0 if it is not known yet. Every earlier revision has been delivered.
     private long _next = options.StartRevision;
+
+    // The store that the watch belongs to, and the highest revision that it has reported.
+    private ulong _cluster = options.KnownCluster;
+    private long _highest = options.KnownRevision;
     private int _rejections;
     private bool _hasStarted;
 
-    /// <exception cref="CompactedException">The next revision has been compacted.</exception>
+    /// <exception cref="CompactedException">The next revision has been compacted, or the store was reset.</exception>
     /// <exception cref="GranaryException">The user may not watch the range, or the server rejected the watch.</exception>
     public async IAsyncEnumerable<WatchUpdate> Run([EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -30,10 +34,17 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
         {
             if (_next > 0 || await TryReadStartRevision(cancellationToken).ConfigureAwait(false))
             {
+                var openedAt = time.GetTimestamp();
                 await using var parts = calls.Watch(options.Request(range, _next), cancellationToken).GetAsyncEnumerator(cancellationToken);
                 while (await HasNext(parts, cancellationToken).ConfigureAwait(false))
                 {
                     var isCreation = parts.Current.IsCreation;
+                    if (isCreation && !await TryConfirmStore(parts.Current, cancellationToken).ConfigureAwait(false))
+                    {
+                        break;
+                    }
+
+                    _highest = Math.Max(_highest, parts.Current.StoreRevision);
                     if (Take(parts.Current) is not { } update)
                     {
                         continue;
@@ -50,7 +61,9 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
 
                 // The pending events are received again when the watch resumes at their revision.
                 _pending.Clear();
+                backoff = time.GetElapsedTime(openedAt) > Backoff.Longest ? Backoff.First : backoff;
                 Telemetry.Resumed();
+                calls.Logger.WatchInterrupted(range, _next);
             }
 
             await Task.Delay(backoff, time, cancellationToken).ConfigureAwait(false);
@@ -60,17 +73,60 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
     // Reads the revision to start after. The watch's first response cannot supply it, because it may be created after the first changes.
     private async ValueTask<bool> TryReadStartRevision(CancellationToken cancellationToken)
     {
-        try
-        {
-            var now = await calls.Invoke(
-                UnaryMethods.Range, new RangeRequest { Key = range.Key.Wrapped, KeysOnly = true }, cancellationToken).ConfigureAwait(false);
-            _next = now.Header.Revision + 1;
-            return true;
-        }
-        catch (GranaryException exception) when (exception.IsTransient)
+        if (await TryReadHeader(cancellationToken).ConfigureAwait(false) is not { } now)
         {
             return false;
         }
+
+        _cluster = now.ClusterId;
+        _highest = now.Revision;
+        _next = now.Revision + 1;
+        return true;
+    }
+
+    // A server accepts a start revision in its future, so after a reset the watch would silently skip changes.
+    // Returns false if no server can tell right now.
+    private async ValueTask<bool> TryConfirmStore(WatchPart creation, CancellationToken cancellationToken)
+    {
+        _cluster = _cluster == 0 ? creation.ClusterId : _cluster;
+        if (creation.ClusterId != 0 && creation.ClusterId != _cluster)
+        {
+            throw Reset($"its cluster ID has changed from {_cluster:x} to {creation.ClusterId:x}");
+        }
+
+        if (creation.StoreRevision >= _highest || creation.Refusal is not null)
+        {
+            return true;
+        }
+
+        // The member may only be lagging, but a linearizable read never goes back.
+        var now = await TryReadHeader(cancellationToken).ConfigureAwait(false);
+        if (now?.Revision < _highest)
+        {
+            throw Reset($"its revision has gone back from {_highest} to {now.Revision}");
+        }
+
+        return now is not null;
+    }
+
+    private async ValueTask<ResponseHeader?> TryReadHeader(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var request = new RangeRequest { Key = range.Key.Wrapped, KeysOnly = true };
+            return (await calls.Invoke(UnaryMethods.Range, request, cancellationToken).ConfigureAwait(false)).Header;
+        }
+        catch (GranaryException exception) when (exception.IsTransient)
+        {
+            return null;
+        }
+    }
+
+    private StoreResetException Reset(string change)
+    {
+        var message = $"The store was restored or replaced: {change}.";
+        calls.Logger.StoreWasReset(range, message);
+        return new StoreResetException(message);
     }
 
     // Returns null until at least one revision is complete.
@@ -129,7 +185,10 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
             }
 
             var isRejected = exception.StatusCode is StatusCode.Unauthenticated or StatusCode.PermissionDenied;
-            if (isRejected ? ++_rejections < MaxRejections : exception.IsTransient || exception.StatusCode is StatusCode.Internal or StatusCode.Unknown or StatusCode.Cancelled)
+            var isInterrupted = exception.IsTransient
+                || exception.StatusCode is StatusCode.Internal or StatusCode.Unknown or StatusCode.Cancelled
+                || (exception.InnerException is RpcException cause && FailureRule.Of(cause).Action == FailureAction.LeaveEndpoint);
+            if (isRejected ? ++_rejections < MaxRejections : isInterrupted)
             {
                 return false;
             }

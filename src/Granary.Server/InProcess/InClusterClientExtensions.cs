@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Client.Connections;
 using Granary.Hosting.InProcess;
 using Granary.Server.InProcess;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -27,6 +28,7 @@ public static class InClusterClientExtensions
             "silo.AddGranaryClient() needs a silo that GranaryHost has started. To use a separate server, remove that call, and call " +
             "services.AddGranaryClient(options => options.Endpoints.Add(URL)).");
         var options = services.GetRequiredService<IOptions<InClusterClientOptions>>().Value;
-        return new GranaryClient(new InProcessCalls(adapter, options, TimeProvider.System), TimeProvider.System);
+        var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(Telemetry.Name);
+        return new GranaryClient(new InProcessCalls(adapter, options, TimeProvider.System) { Logger = logger }, TimeProvider.System);
     }
 }
