@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using Granary.Client;
+using Grpc.Core;
 using Medallion.Threading;
 
 namespace Granary.DistributedLock;
@@ -17,7 +17,8 @@ namespace Granary.DistributedLock;
 /// </example>
 public sealed class GranaryDistributedLock : IDistributedLock
 {
-    private static readonly TimeSpan FirstAttemptTimeout = TimeSpan.FromSeconds(2);
+    // The time for the round trips of an attempt that does not wait. It covers a failover.
+    private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(4);
 
     private readonly IGranaryClient _client;
     private readonly TimeSpan? _timeToLive;
@@ -51,23 +52,23 @@ public sealed class GranaryDistributedLock : IDistributedLock
     /// How long to wait. Zero acquires the lock only if it is free; <see cref="Timeout.InfiniteTimeSpan"/> waits indefinitely.
     /// </param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
-    /// <returns>A handle that releases the lock, or null if the timeout elapsed.</returns>
+    /// <returns>A handle that releases the lock, or null if another holder still has it at the timeout.</returns>
     public GranaryDistributedLockHandle? TryAcquire(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        Blocking(() => TryAcquireAsync(timeout, cancellationToken));
+        Blocking.Run(() => TryAcquireAsync(timeout, cancellationToken).AsTask());
 
     /// <summary>Acquires the lock. Blocks the calling thread; prefer <see cref="AcquireAsync"/>.</summary>
     /// <param name="timeout">How long to wait, or null to wait indefinitely.</param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <exception cref="TimeoutException">The timeout elapsed.</exception>
     public GranaryDistributedLockHandle Acquire(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Blocking(() => AcquireAsync(timeout, cancellationToken));
+        Blocking.Run(() => AcquireAsync(timeout, cancellationToken).AsTask());
 
     /// <summary>Tries to acquire the lock within a timeout.</summary>
     /// <param name="timeout">
     /// How long to wait. Zero acquires the lock only if it is free; <see cref="Timeout.InfiniteTimeSpan"/> waits indefinitely.
     /// </param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
-    /// <returns>A handle that releases the lock, or null if the timeout elapsed.</returns>
+    /// <returns>A handle that releases the lock, or null if another holder still has it at the timeout.</returns>
     /// <exception cref="GranaryException">No server responded, or the request was rejected.</exception>
     public ValueTask<GranaryDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
         TryAcquireWithin(Validated(timeout), cancellationToken);
@@ -90,9 +91,6 @@ public sealed class GranaryDistributedLock : IDistributedLock
     ValueTask<IDistributedSynchronizationHandle> IDistributedLock.AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
         Upcast<GranaryDistributedLockHandle, IDistributedSynchronizationHandle>(AcquireAsync(timeout, cancellationToken));
 
-    // Runs on the thread pool, because the caller's scheduler may need the thread that is blocked here.
-    internal static T Blocking<T>(Func<ValueTask<T>> work) => Task.Run(() => work().AsTask()).GetAwaiter().GetResult();
-
     // Not in an async method: DistributedLock's contract is to throw this synchronously.
     private static TimeSpan Validated(TimeSpan timeout) => (timeout >= TimeSpan.Zero || timeout == Timeout.InfiniteTimeSpan) && timeout.TotalMilliseconds <= int.MaxValue
         ? timeout
@@ -106,32 +104,59 @@ public sealed class GranaryDistributedLock : IDistributedLock
 
     private async ValueTask<GranaryDistributedLockHandle?> TryAcquireWithin(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if (timeout == Timeout.InfiniteTimeSpan || timeout >= FirstAttemptTimeout)
-        {
-            return await Within(timeout, token => _client.LockAsync(Name, _timeToLive, token)!, cancellationToken).ConfigureAwait(false);
-        }
-
-        // The timeout limits the wait for another holder. It must not cut short the round trips that acquire a free lock.
-        var start = Stopwatch.GetTimestamp();
-        var firstTimeout = timeout == TimeSpan.Zero ? Timeout.InfiniteTimeSpan : FirstAttemptTimeout;
-        var handle = await Within(firstTimeout, token => _client.TryLockAsync(Name, _timeToLive, token), cancellationToken).ConfigureAwait(false);
-        return handle is null && timeout - Stopwatch.GetElapsedTime(start) is var remaining && remaining > TimeSpan.Zero
-            ? await Within(remaining, token => _client.LockAsync(Name, _timeToLive, token)!, cancellationToken).ConfigureAwait(false)
-            : handle;
+        var held = await TryLockWithin(timeout, cancellationToken).ConfigureAwait(false);
+        return held is null ? null : new GranaryDistributedLockHandle(held);
     }
 
-    private static async Task<GranaryDistributedLockHandle?> Within(TimeSpan timeout, Func<CancellationToken, Task<HeldLock?>> acquire, CancellationToken cancellationToken)
+    private async Task<HeldLock?> TryLockWithin(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        ending.CancelAfter(timeout);
+        if (timeout == TimeSpan.Zero)
+        {
+            return await _client.TryLockAsync(Name, _timeToLive, cancellationToken).ConfigureAwait(false);
+        }
+
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        waiting.CancelAfter(timeout);
+
+        // The timeout limits the wait for another holder. It must not cut short the round trips that acquire a free lock.
+        if (timeout != Timeout.InfiniteTimeSpan && timeout < AttemptTimeout)
+        {
+            var held = await TryOnce(cancellationToken).ConfigureAwait(false);
+            if (held is not null || waiting.IsCancellationRequested)
+            {
+                return held;
+            }
+        }
+
         try
         {
-            return await acquire(ending.Token).ConfigureAwait(false) is { } held ? new GranaryDistributedLockHandle(held) : null;
+            return await _client.LockAsync(Name, _timeToLive, waiting.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (ending.IsCancellationRequested)
+        catch (OperationCanceledException) when (waiting.IsCancellationRequested)
+        {
+            // A wait also times out in an outage. Only a server's response shows that the lock is held.
+            cancellationToken.ThrowIfCancellationRequested();
+            return await TryOnce(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<HeldLock?> TryOnce(CancellationToken cancellationToken)
+    {
+        using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        attempt.CancelAfter(AttemptTimeout);
+        try
+        {
+            return await _client.TryLockAsync(Name, _timeToLive, attempt.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException exception) when (attempt.IsCancellationRequested)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            return null;
+            var cause = exception.InnerException as GranaryException;
+            throw new GranaryException(
+                $"It is unknown whether the lock '{Name}' is free: {cause?.Message ?? "No server has responded."}",
+                cause?.StatusCode ?? StatusCode.DeadlineExceeded,
+                mayHaveHappened: false,
+                cause);
         }
     }
 }

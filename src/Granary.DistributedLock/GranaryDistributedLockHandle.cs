@@ -15,9 +15,8 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
     {
         _held = held;
 
-        // The state is not this handle, which the lease's renewals would then keep from being collected. Callbacks run asynchronously, because one
-        // may dispose of the handle, which waits for the lease.
-        _losing = held.Lost.UnsafeRegister(static lost => _ = ((CancellationTokenSource)lost!).CancelAsync(), _lost);
+        // The state is not this handle, which the lease's renewals would then keep from being collected.
+        _losing = held.Lost.UnsafeRegister(static lost => ((CancellationTokenSource)lost!).Cancel(), _lost);
     }
 
     /// <summary>Releases the lock of a handle that was abandoned without being disposed of, and signals that as a loss.</summary>
@@ -46,13 +45,25 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
         }
     }
 
+    /// <summary>Throws if the lock is lost or released. It also checks the clock, so it detects a pause of this process.</summary>
+    /// <exception cref="LeaseLostException">Another client may have the lock.</exception>
+    public void ThrowIfLost() => _held.ThrowIfLost();
+
     /// <summary>Releases the lock. Blocks the calling thread; prefer <see cref="DisposeAsync"/>.</summary>
     public void Dispose()
     {
         GC.SuppressFinalize(this);
-        GranaryDistributedLock.Blocking(async () =>
+
+        // In a callback of the loss, this completes at once, and must not wait for the thread pool.
+        var disposal = DisposeAsync().AsTask();
+        if (disposal.IsCompletedSuccessfully)
         {
-            await DisposeAsync().ConfigureAwait(false);
+            return;
+        }
+
+        Blocking.Run(async () =>
+        {
+            await disposal.ConfigureAwait(false);
             return true;
         });
     }

@@ -220,5 +220,31 @@ public sealed class LockTests(BothServers servers)
         await using var next = await one.AcquireAsync(Generous, Cancellation);
     }
 
+    [Fact]
+    public async Task A_handle_can_be_disposed_of_in_the_callback_of_its_loss()
+    {
+        await using var client = To(Product.Granary);
+        var handle = await new GranaryDistributedLock(_name, client).AcquireAsync(cancellationToken: Cancellation);
+        var disposed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        handle.HandleLostToken.Register(() =>
+        {
+            handle.Dispose();
+            disposed.SetResult();
+        });
+        await client.DeleteAsync(handle.Key, cancellationToken: Cancellation);
+        await disposed.Task.WaitAsync(Generous, Cancellation);
+        Assert.Throws<LeaseLostException>(handle.ThrowIfLost);
+    }
+
+    [Fact]
+    public async Task An_outage_is_an_error_and_not_another_holder()
+    {
+        await using var proxy = TcpProxy.To(servers.Of(Product.Granary));
+        proxy.Set(TcpProxy.Wire.Cut);
+        await using var client = new GranaryClient($"http://{proxy.Endpoint}");
+        var acquiring = new GranaryDistributedLock(_name, client).TryAcquireAsync(TimeSpan.FromSeconds(1), Cancellation).AsTask();
+        Assert.Contains(_name, (await Assert.ThrowsAsync<GranaryException>(() => acquiring)).Message, StringComparison.Ordinal);
+    }
+
     private GranaryClient To(Product product) => new(servers.Of(product).Address);
 }
