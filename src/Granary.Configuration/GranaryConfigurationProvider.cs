@@ -1,46 +1,68 @@
 using Granary.Client;
-using Grpc.Core;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Configuration;
 
-/// <summary>Provides settings from the keys under a prefix, and watches them for changes.</summary>
-internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource source) : ConfigurationProvider, IDisposable, IAsyncDisposable
+/// <summary>Provides settings from the store, and follows their changes.</summary>
+internal sealed partial class GranaryConfigurationProvider : ConfigurationProvider, IDisposable, IAsyncDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
-    private readonly string _prefix = source.Prefix;
-    private readonly GranaryClient _client = new(source.Client);
-    private readonly Lock _loading = new();
-    private readonly CancellationTokenSource _ending = new();
+    private readonly GranaryConfigurationSource _source;
+    private readonly ILogger _logger;
+    private readonly ISettingsFormat _format;
+    private readonly GranaryClient _client;
+
+    // Held during a load and while settings are published, so that a replaced follower cannot overwrite newer ones.
+    private readonly Lock _gate = new();
 
     // Set while application code runs in a reload callback. That code may dispose of the provider, which must not wait for it then.
     private readonly AsyncLocal<bool> _isFollowing = new();
 
-    // Sorted by key, so that if two keys map to the same setting, the last one always wins.
-    private readonly SortedDictionary<Bytes, string> _pairs = new(Comparer<Bytes>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span)));
+    // Ends the current follower; null before the first load.
+    private CancellationTokenSource? _ending;
+    private Task _following = Task.CompletedTask;
+    private bool _isDisposed;
 
-    // The revision of the settings, or 0 if they must be read in full.
-    private long _revision;
-    private Task? _following;
-    private int _isDisposed;
+    public GranaryConfigurationProvider(GranaryConfigurationSource source)
+    {
+        _source = source;
+        _logger = source.Client.LoggerFactory?.CreateLogger("Granary.Configuration") ?? NullLogger.Instance;
+        _format = source.JsonKey is { } key
+            ? new JsonFormat(key, source.IsOptional)
+            : new PrefixFormat(source.Prefix, source.RequiresSeparator, _logger);
+        _client = new GranaryClient(source.Client);
+    }
 
-    /// <summary>
-    /// Reads all settings and starts watching for changes. Later calls do nothing, because the watch keeps the settings current.
-    /// </summary>
-    /// <exception cref="InvalidOperationException">The settings cannot be read, and the source is not optional.</exception>
+    private string Location => _source.JsonKey ?? _source.Prefix;
+
+    /// <summary>Reads all settings, and follows them from there. If a later load fails, it reports that and keeps the settings.</summary>
+    /// <exception cref="InvalidOperationException">The first load has failed, and the source is not optional.</exception>
     public override void Load()
     {
-        lock (_loading)
+        if (RestartFollower(out var isFirst) is not { } failure)
         {
-            if (_following is not null)
-            {
-                return;
-            }
+            return;
+        }
 
-            // Task.Run avoids a deadlock on the caller's synchronization context.
-            Task.Run(LoadFirst).GetAwaiter().GetResult();
-            _following = Task.Run(Follow);
+        if (!isFirst)
+        {
+            Report(failure);
+        }
+        else if (_source.IsOptional)
+        {
+            LogError(_logger, Location, failure);
+        }
+        else
+        {
+            // The configuration is not built, so nothing else disposes of this provider.
+            _client.Dispose();
+            throw new InvalidOperationException(
+                $"The configuration under '{Location}' could not be read from {string.Join(", ", _source.Client.Endpoints)}: "
+                + $"{failure.Message.TrimEnd('.')}. Correct that, or set {nameof(_source.IsOptional)} to start without this configuration.",
+                failure);
         }
     }
 
@@ -50,163 +72,140 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
+        lock (_gate)
         {
-            return;
+            _isDisposed = true;
+            _ = _ending?.CancelAsync();
         }
 
-        await _ending.CancelAsync().ConfigureAwait(false);
-        if (_following is not null && !_isFollowing.Value)
+        if (!_isFollowing.Value)
         {
             await _following.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            _ending.Dispose();
         }
 
         await _client.DisposeAsync().ConfigureAwait(false);
     }
 
-    private async Task LoadFirst()
+    [LoggerMessage(1, LogLevel.Warning, "The configuration under '{Location}' could not be read or applied.")]
+    private static partial void LogError(ILogger logger, string location, Exception exception);
+
+    // Returns the reason if the settings could not be read.
+    private Exception? RestartFollower(out bool isFirst)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(_ending.Token);
-        patience.CancelAfter(source.LoadTimeout);
+        lock (_gate)
+        {
+            isFirst = _ending is null;
+            if (_isDisposed)
+            {
+                return null;
+            }
+
+            _ = _ending?.CancelAsync();
+            _ending = new CancellationTokenSource();
+            var states = Open(_ending.Token);
+            var failure = Blocking.Run(() => ReadFirst(states, _ending));
+            if (failure is not null && isFirst && !_source.IsOptional)
+            {
+                return failure;
+            }
+
+            // The load's timeout may also have struck just after its success.
+            if (failure is not null || _ending.IsCancellationRequested)
+            {
+                _ending = new CancellationTokenSource();
+                states = Open(_ending.Token);
+            }
+
+            var ending = _ending.Token;
+            _following = Task.Run(() => Follow(states, isLoaded: failure is null, ending), CancellationToken.None);
+            return failure;
+        }
+    }
+
+    private IAsyncEnumerator<RangeState> Open(CancellationToken ending) =>
+        _client.FollowAsync(_format.Keys, ending).GetAsyncEnumerator(ending);
+
+    private async Task<Exception?> ReadFirst(IAsyncEnumerator<RangeState> states, CancellationTokenSource ending)
+    {
+        using var timeout = new CancellationTokenSource(_source.LoadTimeout);
+        using var registration = timeout.Token.Register(ending.Cancel);
         try
         {
-            await ReadFirst(patience.Token).ConfigureAwait(false);
+            await states.MoveNextAsync().ConfigureAwait(false);
+            Data = _format.Parse(states.Current);
+            return null;
         }
-        catch (Exception exception) when (exception is GranaryException or OperationCanceledException)
+        catch (OperationCanceledException exception)
         {
-            if (!source.IsOptional)
-            {
-                // The configuration is not built, so nothing else disposes of this provider.
-                await _client.DisposeAsync().ConfigureAwait(false);
-                throw new InvalidOperationException(
-                    $"The configuration under '{_prefix}' could not be read from {string.Join(", ", source.Client.Endpoints)}: {exception.Message}"
-                    + $" Start the servers, or set {nameof(source.IsOptional)} to start without this configuration.",
-                    exception);
-            }
+            return exception.InnerException ?? new TimeoutException($"No server has responded within {nameof(_source.LoadTimeout)}.");
+        }
+        catch (Exception exception) when (exception is GranaryException or FormatException)
+        {
+            return exception;
         }
     }
 
-    /// <summary>Reads all settings, retrying transient errors until the load timeout.</summary>
-    private async Task ReadFirst(CancellationToken patience)
-    {
-        while (true)
-        {
-            try
-            {
-                await ReadAll(patience).ConfigureAwait(false);
-                return;
-            }
-            catch (CompactedException) when (!patience.IsCancellationRequested)
-            {
-                // The revision was compacted during the read; retry at the latest one.
-            }
-            catch (GranaryException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded)
-            {
-                await Task.Delay(Pause, patience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                if (patience.IsCancellationRequested)
-                {
-                    throw;
-                }
-            }
-        }
-    }
-
-    private async Task Follow()
+    private async Task Follow(IAsyncEnumerator<RangeState> states, bool isLoaded, CancellationToken ending)
     {
         _isFollowing.Value = true;
-        while (!_ending.IsCancellationRequested)
+        for (; !ending.IsCancellationRequested; states = Open(ending))
         {
             try
             {
-                if (_revision == 0)
+                await using var disposal = states.ConfigureAwait(false);
+                if (!isLoaded)
                 {
-                    await ReadAll(_ending.Token).ConfigureAwait(false);
-                    OnReload();
+                    // FollowAsync waits through an outage silently, but the application must learn that it lacks its settings.
+                    await _client.RangeAsync(_format.Keys, new RangeOptions { CountOnly = true }, ending).ConfigureAwait(false);
                 }
 
-                var options = new WatchOptions { StartRevision = _revision + 1 };
-                await foreach (var update in _client.WatchAsync(KeyRange.Prefix(_prefix), options, _ending.Token).ConfigureAwait(false))
+                while (await states.MoveNextAsync().ConfigureAwait(false))
                 {
-                    Apply(update);
-                    OnReload();
+                    isLoaded = true;
+                    Publish(states.Current, ending);
                 }
             }
-            catch (CompactedException)
+            catch (Exception) when (ending.IsCancellationRequested)
             {
-                // The missed changes have been compacted, so read all settings again.
-                _revision = 0;
+                return;
             }
             catch (Exception exception)
             {
-                await Rest(exception).ConfigureAwait(false);
+                Report(exception);
+                await Task.Delay(Pause, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
 
-    private async Task ReadAll(CancellationToken cancellationToken)
+    // An invalid document or a failing callback does not interrupt the watch.
+    private void Publish(RangeState state, CancellationToken ending)
     {
-        var range = KeyRange.Prefix(_prefix);
-        var newest = await _client.RangeAsync(range, new RangeOptions { Limit = 1 }, cancellationToken).ConfigureAwait(false);
-        _pairs.Clear();
-        await foreach (var pair in _client.EnumerateAsync(range, newest.Revision, cancellationToken: cancellationToken).ConfigureAwait(false))
-        {
-            _pairs[pair.Key] = pair.Value.ToString();
-        }
-
-        (Data, _revision) = (Settings(), newest.Revision);
-    }
-
-    private void Apply(WatchUpdate update)
-    {
-        foreach (var change in update.Events)
-        {
-            if (change.IsDeletion)
-            {
-                _pairs.Remove(change.Key);
-            }
-            else
-            {
-                _pairs[change.Key] = change.Value.ToString();
-            }
-        }
-
-        (Data, _revision) = (Settings(), update.Revision);
-    }
-
-    // Builds a new dictionary each time, so that concurrent readers see a consistent earlier state.
-    private Dictionary<string, string?> Settings()
-    {
-        var settings = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-        foreach (var (key, value) in _pairs)
-        {
-            var name = key.ToString()[_prefix.Length..].Replace("/", ConfigurationPath.KeyDelimiter, StringComparison.Ordinal).TrimStart(ConfigurationPath.KeyDelimiter[0]);
-            if (name.Length > 0)
-            {
-                settings[name] = value;
-            }
-        }
-
-        return settings;
-    }
-
-    // An error from a server or from a reload callback is reported, and does not stop the watch.
-    private async Task Rest(Exception exception)
-    {
-        if (_ending.IsCancellationRequested)
-        {
-            return;
-        }
-
         try
         {
-            source.OnError?.Invoke(exception);
-        }
-        catch (Exception)
-        {
-            // An error in the error handler cannot be reported anywhere.
-        }
+            lock (_gate)
+            {
+                ending.ThrowIfCancellationRequested();
+                Data = _format.Parse(state);
+            }
 
-        await Task.Delay(Pause, _ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            OnReload();
+        }
+        catch (Exception exception) when (!ending.IsCancellationRequested)
+        {
+            Report(exception);
+        }
+    }
+
+    private void Report(Exception exception)
+    {
+        LogError(_logger, Location, exception);
+        try
+        {
+            _source.OnError?.Invoke(exception);
+        }
+        catch (Exception handlerFailure)
+        {
+            LogError(_logger, Location, handlerFailure);
+        }
     }
 }

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Granary.Configuration;
 
-/// <summary>A configuration source that reads the keys under a prefix.</summary>
+/// <summary>A configuration source that reads the keys under a prefix, or a JSON document.</summary>
 public sealed class GranaryConfigurationSource : IConfigurationSource
 {
     /// <summary>The endpoints, credentials and timeouts of the source's client.</summary>
@@ -16,6 +16,15 @@ public sealed class GranaryConfigurationSource : IConfigurationSource
     public string Prefix { get; set; } = "";
 
     /// <summary>
+    /// Whether the prefix must be followed by a separator, unless it ends with one. Otherwise <c>config/shop</c> also loads the keys under
+    /// <c>config/shop-admin/</c>, and logs a warning.
+    /// </summary>
+    public bool RequiresSeparator { get; set; }
+
+    /// <summary>The key of a JSON document to load instead of the keys under <see cref="Prefix"/>, or null.</summary>
+    public string? JsonKey { get; set; }
+
+    /// <summary>
     /// Whether the application starts even if the settings cannot be read. If true, they are loaded as soon as a server responds; if false,
     /// startup fails. In both cases, loaded settings remain available while the servers are unreachable.
     /// </summary>
@@ -25,8 +34,8 @@ public sealed class GranaryConfigurationSource : IConfigurationSource
     public TimeSpan LoadTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Called for errors after startup: the settings cannot be read, or a reload callback throws. The provider keeps watching. A lost
-    /// connection is not an error; the changes made in the meantime are applied after reconnecting.
+    /// Called for errors after startup: the settings cannot be read, a document is invalid, or a reload callback throws.
+    /// The provider keeps watching. A lost connection is not an error; the changes made in the meantime are applied after reconnecting.
     /// </summary>
     public Action<Exception>? OnError { get; set; }
 
