@@ -19,7 +19,7 @@ internal sealed partial class GranaryXmlRepository : IDeletableXmlRepository
             {
                 // An element that was rewritten since it was read stays, and the interface then forbids deleting later ones. One that is already gone counts as deleted.
                 var key = element.KeyValue.Key;
-                var result = Wait(
+                var result = Blocking.Run(
                     () => client.Txn().If(When.ModRevision(key) == element.KeyValue.ModRevision).Then(Op.Delete(key)).Else(Op.Range(key))
                         .CommitAsync());
                 if (!result.HasSucceeded && result.Results[0].Range!.KeyValues.Count > 0)
@@ -40,7 +40,7 @@ internal sealed partial class GranaryXmlRepository : IDeletableXmlRepository
     {
         public KeyValue KeyValue => pair;
 
-        public XElement Element { get; } = XElement.Parse(pair.Value.ToString());
+        public XElement Element { get; } = Parse(pair);
 
         public int? DeletionOrder { get; set; }
     }

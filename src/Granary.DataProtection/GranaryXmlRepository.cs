@@ -1,6 +1,8 @@
+using System.Xml;
 using System.Xml.Linq;
 using Granary.Client;
 using Microsoft.AspNetCore.DataProtection.Repositories;
+using Microsoft.Extensions.Logging;
 
 namespace Granary.DataProtection;
 
@@ -12,9 +14,9 @@ namespace Granary.DataProtection;
 /// Reading and storing throw <see cref="GranaryException"/> if no server responds or the request is rejected. Data protection logs the
 /// error and retries.
 /// </remarks>
-internal sealed partial class GranaryXmlRepository(IGranaryClient client, string prefix) : IXmlRepository
+internal sealed partial class GranaryXmlRepository(IGranaryClient client, string prefix, ILogger logger) : IXmlRepository
 {
-    public IReadOnlyCollection<XElement> GetAllElements() => [.. Read().Select(static pair => XElement.Parse(pair.Value.ToString()))];
+    public IReadOnlyCollection<XElement> GetAllElements() => [.. Read().Select(Parse)];
 
     public void StoreElement(XElement element, string friendlyName)
     {
@@ -23,10 +25,10 @@ internal sealed partial class GranaryXmlRepository(IGranaryClient client, string
         // The friendly name is optional. If there is one, it becomes part of the key.
         var name = string.IsNullOrEmpty(friendlyName) ? Guid.NewGuid().ToString() : friendlyName;
         var text = element.ToString(SaveOptions.DisableFormatting);
-        Wait(() => client.PutAsync(prefix + name, text));
+        Blocking.Run(() => client.PutAsync(prefix + name, text));
     }
 
-    private List<KeyValue> Read() => Wait(async () =>
+    private List<KeyValue> Read() => Blocking.Run(async () =>
     {
         var pairs = new List<KeyValue>();
         await foreach (var pair in client.EnumerateAsync(KeyRange.Prefix(prefix)).ConfigureAwait(false))
@@ -34,9 +36,31 @@ internal sealed partial class GranaryXmlRepository(IGranaryClient client, string
             pairs.Add(pair);
         }
 
+        if (pairs.Find(pair => pair.Key.ToString().AsSpan(prefix.Length).Contains('/')) is { } nested)
+        {
+            LogNestedRing(logger, prefix, nested.Key);
+        }
+
         return pairs;
     });
 
-    // Task.Run avoids a deadlock on the caller's synchronization context.
-    private static T Wait<T>(Func<Task<T>> call) => Task.Run(call).GetAwaiter().GetResult();
+    // Skipping an invalid element could hide a revocation.
+    private static XElement Parse(KeyValue stored)
+    {
+        try
+        {
+            return XElement.Parse(StoredText.AsUtf8(stored.Value).ToString().TrimStart());
+        }
+        catch (XmlException exception)
+        {
+            throw new XmlException($"The key ring's element '{stored.Key}' is not XML; correct or move it. {exception.Message}", exception);
+        }
+    }
+
+    [LoggerMessage(
+        1,
+        LogLevel.Warning,
+        "The key ring under '{Prefix}' includes '{Key}', which seems to belong to another application, so both can use the same master " +
+        "keys. Pass each application's own prefix to PersistKeysToGranary, and copy the keys that it has used there.")]
+    private static partial void LogNestedRing(ILogger logger, string prefix, Bytes key);
 }

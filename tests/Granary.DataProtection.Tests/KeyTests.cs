@@ -3,16 +3,20 @@ using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
 namespace Granary.DataProtection.Tests;
 
 /// <summary>Data that one process of an application protects can be read by its other processes, and by no other application.</summary>
-public sealed class KeyTests(BothServers servers)
+public sealed class KeyTests(BothServers servers) : IDisposable
 {
     private readonly string _prefix = servers.NewPrefix();
+    private readonly RecordedLog _log = new();
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _log.Dispose();
 
     [Theory]
     [InlineData(Product.Etcd)]
@@ -88,9 +92,26 @@ public sealed class KeyTests(BothServers servers)
         Assert.Equal([4], Protector(process).Unprotect(Protector(process).Protect([4])));
     }
 
-    private static ServiceProvider Process(Server server, string prefix)
+    [Fact]
+    public async Task A_key_file_with_a_byte_order_mark_is_read_and_a_nested_ring_is_reported()
     {
-        var services = new ServiceCollection();
+        var server = servers.Of(Product.Granary);
+        await using var first = Process(server, $"{_prefix}shop/");
+        var cookie = Protector(first).Protect([1, 2, 3]);
+        var client = first.GetRequiredService<IGranaryClient>();
+        var key = await client.EnumerateAsync(KeyRange.Prefix(_prefix), cancellationToken: Cancellation).SingleAsync(Cancellation);
+        var file = $"\uFEFF<?xml version=\"1.0\" encoding=\"utf-8\"?>\r\n{key.Value}";
+        await client.PutAsync(key.Key, file, cancellationToken: Cancellation);
+        Assert.Equal(0, _log.CountOf("another application"));
+
+        await using var enclosing = Process(server, _prefix);
+        Assert.Equal([1, 2, 3], Protector(enclosing).Unprotect(cookie));
+        Assert.NotEqual(0, _log.CountOf("another application"));
+    }
+
+    private ServiceProvider Process(Server server, string prefix)
+    {
+        var services = new ServiceCollection().AddLogging(logging => logging.AddProvider(_log));
         services.AddGranaryClient(options =>
         {
             options.Endpoints.Add(server.Address);
