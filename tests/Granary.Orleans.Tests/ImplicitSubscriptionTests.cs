@@ -186,6 +186,34 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     }
 
     [Fact]
+    public async Task The_current_state_is_delivered_after_the_store_was_replaced()
+    {
+        await using var first = await Server.Start(Product.Granary, Cancellation);
+        await using var second = await Server.Start(Product.Granary, Cancellation);
+        await using var proxy = TcpProxy.To(first);
+        var builder = Builder(first);
+        builder.Services.PostConfigure<GranaryClientOptions>(options => options.Endpoints[0] = $"http://{proxy.Endpoint}");
+        using var silo = builder.Build();
+        await silo.StartAsync(Cancellation);
+
+        // A delivery shows that the watch exists.
+        await using var source = new GranaryClient(first.Address);
+        await IsFollowed(source);
+        await source.PutAsync($"{ToldGrain.Prefix}other", "", cancellationToken: Cancellation);
+        await Eventually.Holds("it is delivered", async () => (await Notes(silo, "other")).Count > 0, Generous, Cancellation);
+
+        await using var target = new GranaryClient(second.Address);
+        var copies = await source.EnumerateAsync(KeyRange.Prefix("orleans/"), cancellationToken: Cancellation)
+            .Select(static stored => Op.Put(stored.Key, stored.Value)).ToListAsync(Cancellation);
+        await target.Txn().Then([.. copies, Op.Put(Key(), "")]).CommitAsync(Cancellation);
+        proxy.Target = new Uri(second.Address).Port;
+        proxy.CloseOpenConnections();
+        await Eventually.Holds("the state is delivered", async () => (await Notes(silo)).Count > 0, Generous, Cancellation);
+        Assert.Equal(["reset", $"2 now {Key()}"], (await Notes(silo)).Take(2));
+        await silo.StopAsync(Cancellation);
+    }
+
+    [Fact]
     public async Task A_subscription_that_covers_grain_state_is_reported_once()
     {
         const string Warning = "overlaps the grain state";

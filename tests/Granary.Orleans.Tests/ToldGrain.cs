@@ -19,6 +19,11 @@ public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGra
             throw new InvalidOperationException("not now");
         }
 
+        if (changes.IsAfterReset)
+        {
+            told.State.Notes.Add("reset");
+        }
+
         told.State.Notes.AddRange(changes.Events.Select(change =>
             $"{change.Revision} {(changes.MayHaveMissed ? "now " : "")}{(change.IsDeletion ? "-" : "")}{change.Key}{(change.Previous is { } before ? $" was {before.Value}" : "")}"));
         await told.WriteStateAsync();

@@ -3,6 +3,7 @@ using Granary.Client;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
 namespace Granary.Orleans;
@@ -36,6 +37,8 @@ internal sealed class ProviderClient
             client = new ProviderClient();
             services.AddSingleton(client).TryAddSingleton(client.Create);
             services.AddOptions<GranaryClientOptions>().PostConfigure<IConfiguration, IServiceProviderIsKeyedService>(client.Complete);
+            services.AddOptions<GranaryClientOptions>().PostConfigure<ILoggerFactory>(
+                static (options, loggers) => options.LoggerFactory ??= loggers);
         }
 
         client.UseServiceKey(section.GetSection("ServiceKey"));

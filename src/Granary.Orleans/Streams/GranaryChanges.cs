@@ -14,4 +14,11 @@ namespace Granary.Orleans;
 public sealed record GranaryChanges(
     [property: Id(0)] long Revision,
     [property: Id(1)] IReadOnlyList<WatchEvent> Events,
-    [property: Id(2)] bool MayHaveMissed);
+    [property: Id(2)] bool MayHaveMissed)
+{
+    /// <summary>
+    /// Whether the changes were missed because the store was restored or replaced. A revision that the grain has stored is then invalid.
+    /// </summary>
+    [Id(3)]
+    public bool IsAfterReset { get; init; }
+}

@@ -24,6 +24,9 @@ internal sealed class SubscriptionCheckpoint(IGranaryClient client, string servi
     /// <summary>The number of keys at <see cref="Revision"/>; null if it is unknown.</summary>
     public long? KeyCount { get; private set; }
 
+    /// <summary>Whether the store was reset since the last save.</summary>
+    public bool IsDiscarded { get; private set; }
+
     private string CountKey => _key + "/count";
 
     /// <summary>Reads the checkpoint. Returns false if there is none.</summary>
@@ -53,9 +56,19 @@ internal sealed class SubscriptionCheckpoint(IGranaryClient client, string servi
             Revision = revision;
             KeyCount = keyCount;
             _modRevision = saved.Revision;
+            IsDiscarded = false;
         }
 
-        return saved.HasSucceeded;
+        // A store that has gone back is no conflict with another activation. The watch reports it next.
+        return saved.HasSucceeded || saved.Revision < _modRevision;
+    }
+
+    /// <summary>Prepares to overwrite whatever checkpoint a restored or replaced store has. It says nothing about the grains.</summary>
+    public async Task Discard()
+    {
+        _modRevision = (await client.GetAsync(_key))?.ModRevision ?? 0;
+        KeyCount = null;
+        IsDiscarded = true;
     }
 
     private static long Parse(Bytes value) => long.Parse(value.Span, CultureInfo.InvariantCulture);

@@ -68,6 +68,11 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
                     return;
                 }
 
+                if (end is StoreResetException)
+                {
+                    await _checkpoint.Discard();
+                }
+
                 Follow(await DeliverSnapshot() + 1);
             });
         before?.Dispose();
@@ -123,7 +128,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
 
             var until = end < pairs.Count ? pairs[end - 1].Revision : revision;
             await GrainFactory.GetGrain<IGranarySubscriber>(grain)
-                .OnChangesAsync(new GranaryChanges(until, pairs[first..end], mayHaveMissed));
+                .OnChangesAsync(new GranaryChanges(until, pairs[first..end], mayHaveMissed) { IsAfterReset = _checkpoint.IsDiscarded });
             first = end;
         }
     }
