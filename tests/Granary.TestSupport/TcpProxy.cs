@@ -26,6 +26,8 @@ public sealed class TcpProxy : IAsyncDisposable
     private volatile int _cutsLeft;
     private long _sent;
     private volatile float _loss;
+    private int[]? _balanced;
+    private int _turn = -1;
 
     private TcpProxy(int target)
     {
@@ -85,6 +87,10 @@ public sealed class TcpProxy : IAsyncDisposable
     public static TcpProxy To(int port) => new(port);
 
     public static TcpProxy To(Server server) => new(new Uri(server.Address).Port);
+
+    /// <summary>A load balancer without health checks, which gives new connections to the servers in turn.</summary>
+    public static TcpProxy Balancing(IEnumerable<Server> servers) =>
+        new(target: 0) { _balanced = [.. servers.Select(static server => new Uri(server.Address).Port)] };
 
     /// <summary>A proxy that serves its first connections one at a time and cuts them. Later ones are left intact.</summary>
     /// <param name="server">The target.</param>
@@ -226,7 +232,8 @@ public sealed class TcpProxy : IAsyncDisposable
         SilenceIfRequested(link);
         try
         {
-            await link.Server.ConnectAsync(IPAddress.Loopback, Target, _stopping.Token);
+            var target = _balanced?[Interlocked.Increment(ref _turn) % _balanced.Length] ?? Target;
+            await link.Server.ConnectAsync(IPAddress.Loopback, target, _stopping.Token);
             if (_loss > 0)
             {
                 link.LosePackets(_loss);
