@@ -54,6 +54,44 @@ public sealed class PrefixImportTests : SnapshotTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task Leases_are_maintained_with_the_login_of_a_tenant()
+    {
+        await using var etcd = await Server.Start(Product.Etcd, Cancellation, "--bcrypt-cost=4");
+        await using var granary = await Server.Start(Product.Granary, Cancellation);
+        await Grant(etcd, 7);
+        await Grant(etcd, 8);
+        await Put(etcd, "/a/leased", "1", lease: 7);
+        await Put(etcd, "/b/leased", "1", lease: 8);
+        string[] setUp =
+        [
+            "user add root:secret", "user add a:secret", "role add a", "role grant-permission a --prefix readwrite /a/",
+            "user grant-role a a", "auth enable",
+        ];
+        foreach (var command in setUp)
+        {
+            MustSucceed(await Tool.Etcdctl(etcd, Cancellation, command.Split(' ')));
+        }
+
+        await using var import = new Daemon(
+            Tool.StartGranary("import", "--from", etcd.Endpoint, "--user=a:secret", "--to", granary.Endpoint, "--prefix=/a/"));
+        await Eventually.Holds("the key is copied", HasKey, Generous, Cancellation);
+
+        // Only a renewal finds this loss.
+        await new Protos.Lease.LeaseClient(granary.Channel).LeaseRevokeAsync(new() { ID = 7 }, cancellationToken: Cancellation);
+        await Eventually.Holds("the key is copied again", HasKey, Generous, Cancellation);
+
+        await granary.Stop(Cancellation);
+        await Eventually.Holds(
+            "a failed renewal is reported",
+            () => Task.FromResult(import.Lines.Any(static line => line.Contains("cannot renew", StringComparison.Ordinal))),
+            Generous,
+            Cancellation);
+
+        async Task<bool> HasKey() => (await All(granary)).Count == 1;
+    }
+
+    [Fact]
     public async Task Mistakes_are_named_and_change_nothing()
     {
         await using var etcd = await Server.Start(Product.Etcd, Cancellation);
@@ -66,6 +104,9 @@ public sealed class PrefixImportTests : SnapshotTest
         AssertRefused("needs cluster version 5", await Import(etcd, held, Bump));
         AssertRefused("has no key to copy", await Import(etcd, held, ["--prefix=/b/", .. Bump]));
         await Put(source, "/a/key", "1");
+        await using var alias = TcpProxy.To(source);
+        var intoItself = await Tool.Granary(Cancellation, "import", "--from", alias.Endpoint, "--to", source.Endpoint, "--once");
+        AssertRefused("are the same store", intoItself);
         AssertRefused("is etcd or an earlier Granary", await Import(source, etcd, Bump));
         AssertRefused("need --to", await Tool.Granary(Cancellation, "import", "--from", etcd.Endpoint, "--data-dir=x", "--prefix=/a/"));
         Assert.Matches("(?s)also matches keys such as /b-2/key.*has no key that", (await Import(etcd, held, ["--prefix=/b"])).Error);

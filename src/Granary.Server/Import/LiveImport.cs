@@ -40,6 +40,7 @@ internal sealed class LiveImport
     /// <summary>Returns after the copy or, when following, when interrupted. The target then has everything up to the reported revision.</summary>
     public async Task<int> Run(bool follow, CancellationToken cancellationToken)
     {
+        await DistinctStores.Require(_source, _target, _options.Keys.Start, cancellationToken);
         if (_options.BumpRevision > 0)
         {
             _copy.RewritesThrough = await TargetRevision.Raise(_source, _target, _options, cancellationToken);

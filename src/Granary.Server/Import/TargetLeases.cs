@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Granary.Client;
 using Granary.Client.Connections;
+using Granary.Platform;
 using Granary.Protos;
 using Granary.Server.Commands;
 using Grpc.Core;
@@ -14,6 +15,7 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
 
     // The leases that the target is known to have. The value is true if this import granted the lease.
     private readonly ConcurrentDictionary<long, bool> _leases = new();
+    private readonly MessageThrottle _reports = new(time, TimeSpan.FromSeconds(30));
 
     /// <summary>Whether this import granted the lease. If so, the target lacks all of its keys, whatever an earlier read showed.</summary>
     public bool HasGranted(long id) => _leases.GetValueOrDefault(id);
@@ -75,9 +77,17 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
                     expired();
                 }
             }
+            catch (Exception) when (cancellationToken.IsCancellationRequested)
+            {
+                return;
+            }
             catch (Exception exception) when (exception is OperationCanceledException or GranaryException)
             {
-                // Either this task was canceled, or a server did not respond and is retried on the next tick.
+                if (_reports.TryPass())
+                {
+                    await Console.Error.WriteLineAsync(
+                        $"granary: cannot renew the target's leases, so their keys may expire there: {exception.Message}; trying again");
+                }
             }
         }
     }
@@ -87,14 +97,29 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
     {
         // Copied before the source is read, so that a lease that is granted meanwhile is not revoked.
         var inTarget = _leases.Keys.ToArray();
-        var listed = await source.Calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken);
-        var inSource = listed.Leases.Select(static lease => lease.ID).ToHashSet();
+        var inSource = await FindInSource(inTarget, cancellationToken);
         foreach (var id in inTarget.Where(id => !inSource.Contains(id)))
         {
             await Revoke(id, cancellationToken);
         }
 
         return await target.Calls.Invoke((invoker, options) => Renew([.. inTarget.Where(inSource.Contains)], invoker, options), cancellationToken);
+    }
+
+    private async Task<HashSet<long>> FindInSource(long[] ids, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var listed = await source.Calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken);
+            return [.. listed.Leases.Select(static lease => lease.ID)];
+        }
+        catch (GranaryException exception) when (exception.StatusCode == StatusCode.PermissionDenied)
+        {
+            // The list needs access to the keys of all leases, which a tenant lacks.
+            var times = new LeaseTimes(source, new OutageRetries(source.Address, time));
+            await times.Fetch(ids, cancellationToken);
+            return [.. times.Found.Keys];
+        }
     }
 
     // Pipelines the requests on one stream, because there may be thousands each second.
