@@ -121,7 +121,9 @@ public sealed class ChartValuesTests : IntegrationTest
     public async Task Every_released_value_is_accepted()
     {
         var released = Path.Combine(Repository.Root, "tests", "Granary.Server.Tests", "Releases", "chart-values.yaml");
-        var run = await Chart.Run(["template", "store", $"--values={released}"], Image, Cancellation);
+
+        // The example store's trustedCa needs TLS, which is off by default.
+        var run = await Chart.Run(["template", "store", $"--values={released}", "--set=tls.client.existingSecret=a"], Image, Cancellation);
         Assert.True(run.ExitCode == 0, run.All);
     }
 

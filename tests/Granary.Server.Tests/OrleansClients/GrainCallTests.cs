@@ -65,7 +65,10 @@ public sealed class GrainCallTests
     public async Task A_deadline_or_a_cancellation_ends_the_call_on_the_server(StatusCode expected)
     {
         var held = new HeldGrants();
-        await using var server = await Start(options => options.ConfigureSilo = silo => silo.Services.AddSingleton<IIncomingGrainCallFilter>(held));
+
+        // An application's filter does not see the store's own calls, so this replaces the whole list of filters.
+        IEnumerable<IIncomingGrainCallFilter> filters = [held];
+        await using var server = await Start(options => options.ConfigureSilo = silo => silo.Services.AddSingleton(filters));
         await using var client = await Connect(options => options.CallTimeout = expected == StatusCode.Cancelled ? Generous : TimeSpan.FromSeconds(3));
         using var cancel = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var grant = client.Store.GrantLeaseAsync(TimeSpan.FromMinutes(1), cancel.Token);
