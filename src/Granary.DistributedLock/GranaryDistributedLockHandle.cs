@@ -54,7 +54,7 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
     {
         GC.SuppressFinalize(this);
 
-        // In a callback of the loss, this completes at once, and must not wait for the thread pool.
+        // In a callback of the loss, this completes immediately, and must not wait for the thread pool.
         var disposal = DisposeAsync().AsTask();
         if (disposal.IsCompletedSuccessfully)
         {

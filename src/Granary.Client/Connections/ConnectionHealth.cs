@@ -12,7 +12,7 @@ namespace Granary.Client.Connections;
 /// <list type="number">
 /// <item>A call that is slow or fails starts an examination. A connection without such a call is never probed.</item>
 /// <item>If the probe is slow too, new calls avoid the endpoint, and the <see cref="Endpoint"/> looks for a better connection.</item>
-/// <item>If it stays unanswered while another connection responds repeatedly, the calls in flight are abandoned.</item>
+/// <item>If it gets no response while another connection responds repeatedly, the calls in flight are abandoned.</item>
 /// </list>
 /// Abandoning leaves the outcome of a write unknown, so it needs that comparison. An election, an overloaded cluster and a starved client
 /// delay all connections alike, and cost no call.

@@ -89,7 +89,7 @@ internal sealed class Endpoints : IDisposable
         return Stopwatch.GetElapsedTime(Interlocked.Read(ref _usedAt)) < IdleTime ? Task.CompletedTask : nextUse.Task;
     }
 
-    public void ThrowIfClosed() => ObjectDisposedException.ThrowIf(_closed.IsCancellationRequested, typeof(GranaryClient));
+    public void ThrowIfClosed() => ObjectDisposedException.ThrowIf(_closed.IsCancellationRequested, this);
 
     public void Dispose() => _closed.Cancel();
 

@@ -8,7 +8,6 @@ internal static class Failures
 {
     public const string NoLeader = "etcdserver: no leader";
     public const string LeaderChanged = "etcdserver: leader changed";
-    public const string TooManyRequests = "etcdserver: too many requests";
 
     /// <summary>Whether the request needs the leader and this server is not the leader. The request had no effect.</summary>
     public static bool IsNotLeader(RpcException exception) =>

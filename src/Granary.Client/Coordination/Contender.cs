@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Granary.Client.Connections;
 
 namespace Granary.Client;
 

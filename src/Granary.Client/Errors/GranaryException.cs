@@ -1,4 +1,3 @@
-using Granary.Client.Connections;
 using Grpc.Core;
 
 namespace Granary.Client;
@@ -6,6 +5,8 @@ namespace Granary.Client;
 /// <summary>The server rejected a request or did not respond to it.</summary>
 public class GranaryException : Exception
 {
+    internal const string TooManyRequests = "etcdserver: too many requests";
+
     /// <summary>Creates the exception.</summary>
     /// <param name="message">The error message. etcd's own errors start with <c>etcdserver:</c>.</param>
     /// <param name="statusCode">The gRPC status code.</param>
@@ -31,7 +32,7 @@ public class GranaryException : Exception
     internal bool IsTransient => StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded || IsThrottled;
 
     /// <summary>Whether a rate limit or an overload has rejected the request.</summary>
-    internal bool IsThrottled => Message == Failures.TooManyRequests;
+    internal bool IsThrottled => Message == TooManyRequests;
 
     // The properties are kept in Data, because Orleans' exception codec transmits Data but no fields.
     private protected void SetNumber(string property, long value) => Data[$"Granary.{property}"] = value;

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
+using Granary.Client.Connections;
 using Grpc.Core;
 
 namespace Granary.Client;

@@ -38,9 +38,8 @@ internal sealed class ApplicationChecks(List<ServiceDescriptor> added)
                 $"remove UseLocalhostClustering() or UseDevelopmentClustering() from the silo's configuration: {OwnMembership}");
         }
 
-        // On PostgreSQL, Orleans has a listener of its own, which the application can move.
         var endpoints = services.GetRequiredService<IOptions<EndpointOptions>>().Value;
-        var openPort = options.Engine == Engine.Postgres ? endpoints.SiloListeningEndpoint?.Port : null;
+        var openPort = options.Engine.UsesOrleansListener() ? endpoints.SiloListeningEndpoint?.Port : null;
         if (options.IsCluster && network.AdvertisedPort is { } peerPort && endpoints.SiloPort != peerPort && endpoints.SiloPort != openPort)
         {
             throw new SettingsException($"{RemoveEndpoints}: the silo of a member uses the address of --initial-advertise-peer-urls");
@@ -57,13 +56,12 @@ internal sealed class ApplicationChecks(List<ServiceDescriptor> added)
         }
 
         var hasGatewayPort = services.GetRequiredService<IOptions<EndpointOptions>>().Value.GatewayPort != 0;
-        if (hasGatewayPort && options.ListenOrleansUrl is null && options.Engine != Engine.Postgres)
+        if (hasGatewayPort && options.ListenOrleansUrl is null && !options.Engine.UsesOrleansListener())
         {
             yield return $"The silo's gateway port stays closed. For Orleans clients, set --listen-orleans-url, and {RemoveEndpoints}.";
         }
 
-        // That engine keeps nothing across a restart anyway.
-        if (options.Engine == Engine.Memory)
+        if (!options.Engine.SurvivesRestart())
         {
             yield break;
         }

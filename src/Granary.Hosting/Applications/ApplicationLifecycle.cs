@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using Granary.Grains.Replication;
+using Granary.Hosting.Engines;
 using Granary.Hosting.InProcess;
-using Granary.Hosting.Lifetime;
 using Granary.Hosting.NamedStores;
 using Granary.Hosting.Stores;
 using Granary.Platform;
@@ -72,7 +72,7 @@ internal sealed partial class ApplicationLifecycle(
 
     private Task StartStore(CancellationToken cancellationToken)
     {
-        if (options.Engine != Engine.Memory)
+        if (options.Engine.SurvivesRestart())
         {
             // This only observes the signals, so the program still decides what they do.
             _signals.AddRange(SystemProcess.StopSignals.Select(one => PosixSignalRegistration.Create(one, _ => phase.RecordStopSignal())));

@@ -1,5 +1,6 @@
 using Granary.Grains.KeyRanges;
 using Granary.Hosting.Data;
+using Granary.Hosting.Engines;
 using Granary.Settings;
 
 namespace Granary.Hosting.Stores;
@@ -14,7 +15,7 @@ internal static class GrainSettings
         CompactionBatchLimit = options.CompactionBatchLimit,
         CompactionSleepInterval = options.CompactionSleepInterval,
         AutoCompaction = options.AutoCompaction,
-        RevisionSampleFile = options.Engine == Engine.Memory ? null : DataDirectory.RevisionSamplesIn(options.EffectiveDataDirectory),
+        RevisionSampleFile = options.Engine.SurvivesRestart() ? DataDirectory.RevisionSamplesIn(options.EffectiveDataDirectory) : null,
         LeaseCheckpoints = options.LeaseCheckpoints,
         Time = options.Time,
         Balancing = options.Balancing,

@@ -1,6 +1,4 @@
-using Granary.Client.Connections;
-
-namespace Granary.Client;
+namespace Granary.Client.Connections;
 
 /// <summary>Retries beyond a call's timeout, for callers that would otherwise lose their state or their position in a queue.</summary>
 internal static class Retry

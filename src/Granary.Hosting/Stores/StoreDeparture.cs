@@ -1,12 +1,12 @@
 using System.Diagnostics;
 using Granary.Api.Membership;
 using Granary.Grains.Replication;
+using Granary.Hosting.Engines;
 using Granary.Hosting.Membership;
-using Granary.Hosting.Stores;
 using Granary.Replication.Engines;
 using Granary.Settings;
 
-namespace Granary.Hosting.Lifetime;
+namespace Granary.Hosting.Stores;
 
 /// <summary>Stops the default store, once no other member's application needs its vote to save state.</summary>
 /// <remarks>
@@ -67,7 +67,7 @@ internal sealed partial class StoreDeparture(
         var peers = IsIntact && !store.Storage!.Leadership.IsLearner ? await FindPeers(members) : [];
 
         // On PostgreSQL, any voter can be the leader alone.
-        var quorum = options.Engine == Engine.Postgres ? 1 : (members.Count(static member => !member.IsLearner) / 2) + 1;
+        var quorum = options.Engine.QuorumOf(members.Count(static member => !member.IsLearner));
         var clock = Stopwatch.StartNew();
         var hasLogged = false;
         while (IsIntact && peers.Exists(static peer => peer.NeedsStore))
