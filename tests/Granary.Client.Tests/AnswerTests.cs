@@ -132,6 +132,25 @@ public sealed class AnswerTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_watch_that_a_healthy_server_does_not_confirm_is_opened_again()
+    {
+        var streams = 0;
+        var compacted = Framed(new WatchResponse { Header = new ResponseHeader(), Canceled = true, CompactRevision = 5 });
+        _answer = context =>
+        {
+            if (context.Request.Path != "/etcdserverpb.Watch/Watch")
+            {
+                return Answer(context, Framed(new RangeResponse { Header = new ResponseHeader() }), "0");
+            }
+
+            return ++streams == 1 ? Task.Delay(Timeout.Infinite, context.RequestAborted) : Answer(context, compacted, "0");
+        };
+        await using var hasty = Client(TimeSpan.FromSeconds(2));
+        var first = hasty.WatchAsync("a", new WatchOptions { StartRevision = 1 }, Cancellation).FirstAsync(Cancellation).AsTask();
+        await Assert.ThrowsAsync<CompactedException>(() => first.WaitAsync(Generous, Cancellation));
+    }
+
+    [Fact]
     public async Task An_update_with_an_unknown_outcome_is_not_repeated()
     {
         var empty = Framed(new RangeResponse { Header = new ResponseHeader() });
@@ -164,7 +183,7 @@ public sealed class AnswerTests : IAsyncLifetime
         return new GranaryClient(options);
     }
 
-    private static byte[] Framed(RangeResponse response)
+    private static byte[] Framed(IMessage response)
     {
         var message = response.ToByteArray();
         var bytes = new byte[message.Length + 5];

@@ -104,10 +104,17 @@ internal sealed class GrpcStreams(Endpoints endpoints, Tokens tokens, TimeSpan t
         IAsyncStreamReader<T> responses = null!;
         try
         {
+            var start = time.GetTimestamp();
             var next = Start();
             while (!await next.EndsWithin(ConnectionHealth.SlowTime).ConfigureAwait(false))
             {
                 connection.Health.Examine();
+
+                // If a server refuses a stream at its limit, .NET opens it again without the request that was already written.
+                if (isResumable && !failsFast && time.GetElapsedTime(start) > timeout)
+                {
+                    await ending.CancelAsync().ConfigureAwait(false);
+                }
             }
 
             while (true)
@@ -122,7 +129,7 @@ internal sealed class GrpcStreams(Endpoints endpoints, Tokens tokens, TimeSpan t
                 catch (Exception) when (ending.IsCancellationRequested)
                 {
                     cancellationToken.ThrowIfCancellationRequested();
-                    throw new GranaryException(ConnectionHealth.AbandonedReason, StatusCode.Unavailable, mayHaveHappened: false);
+                    throw new GranaryException("The server does not respond to the watch.", StatusCode.Unavailable, mayHaveHappened: false);
                 }
                 catch (Exception exception) when (exception is RpcException || Failures.IsTransportFailure(exception))
                 {
