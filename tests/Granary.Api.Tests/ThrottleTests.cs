@@ -136,13 +136,28 @@ public sealed class ThrottleTests
         Assert.True(Admit(Put).IsCompletedSuccessfully);
     }
 
-    [Fact]
-    public async Task One_event_for_many_watchers_leaves_room_for_calls()
+    [Theory]
+    [InlineData(10_000)]
+    [InlineData(100_000)]
+    [InlineData(2_000_000)]
+    public async Task Events_for_many_watchers_delay_a_call_by_less_than_a_second(int bytes)
     {
         _traffic.Limit(requestsPerSecond: 0, bytesPerSecond: 1_000_000);
-        var events = Enumerable.Range(0, 1000).Select(_ => _traffic.Throttle!.PaceResponse(100_000, Cancellation).AsTask()).ToList();
-        Assert.InRange(events.Count(static sent => sent.IsCompleted), 10, 11);
+        var events = Enumerable.Range(0, 1000).Select(_ => _traffic.Throttle!.PaceResponse(bytes, Cancellation).AsTask()).ToList();
+        Assert.InRange(events.Count(static sent => sent.IsCompleted), 1_000_000 / bytes, (1_000_000 / bytes) + 1);
         var put = Admit(Put);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        await put.WaitAsync(Generous, Cancellation);
+    }
+
+    [Fact]
+    public async Task Many_new_watchers_delay_a_call_by_less_than_a_second_and_no_login()
+    {
+        _traffic.Limit(requestsPerSecond: 10, bytesPerSecond: 0);
+        var watchers = Enumerable.Range(0, 1000).Select(_ => _traffic.Throttle!.PaceRequest(Cancellation).AsTask()).ToList();
+        Assert.Equal(11, watchers.Count(static watcher => watcher.IsCompleted));
+        var put = Admit(Put);
+        Assert.Equal(10, Enumerable.Range(0, 20).Count(_ => Admit(new AuthenticateRequest()).IsCompleted));
         _time.Advance(TimeSpan.FromSeconds(1));
         await put.WaitAsync(Generous, Cancellation);
     }

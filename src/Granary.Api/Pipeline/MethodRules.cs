@@ -23,4 +23,7 @@ internal enum MethodRules
 
     /// <summary>The request timeout ends when the service starts, because the method waits or works for as long as it needs.</summary>
     Unlimited = 32,
+
+    /// <summary>A store's rates delay the stream's messages, and never reject its start, which etcd's Go client would not retry.</summary>
+    OnlyPaced = 64,
 }

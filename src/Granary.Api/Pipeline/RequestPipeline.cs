@@ -162,7 +162,7 @@ internal sealed class RequestPipeline(
         {
             try
             {
-                using var turn = traffic?.Throttle is { } throttle && !rules.HasFlag(MethodRules.NotRateLimited)
+                using var turn = traffic?.Throttle is { } throttle && (rules & (MethodRules.NotRateLimited | MethodRules.OnlyPaced)) == 0
                     ? await throttle.Admit(counters is { IsStream: true } ? null : request, MaxDelayOf(call), deadline.Token)
                     : default;
 

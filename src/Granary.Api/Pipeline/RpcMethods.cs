@@ -38,7 +38,7 @@ internal sealed class RpcMethods
             Unary<TxnRequest, TxnResponse>(KV.Descriptor, "Txn", kv.Txn),
             Unary<CompactionRequest, CompactionResponse>(KV.Descriptor, "Compact", kv.Compact),
 
-            Duplex<WatchRequest, IMessage>(Watch.Descriptor, "Watch", watch.Watch, MethodRules.EndsWithToken),
+            Duplex<WatchRequest, IMessage>(Watch.Descriptor, "Watch", watch.Watch, MethodRules.EndsWithToken | MethodRules.OnlyPaced),
 
             Unary<LeaseGrantRequest, LeaseGrantResponse>(Lease.Descriptor, "LeaseGrant", lease.LeaseGrant),
             Unary<LeaseRevokeRequest, LeaseRevokeResponse>(Lease.Descriptor, "LeaseRevoke", lease.LeaseRevoke),

@@ -12,15 +12,14 @@ namespace Granary.Api.Traffic;
 /// <item>A call whose turn would come too late takes none. It is rejected when its time is up, which slows a client's retries.</item>
 /// <item>A response is charged when its size is known, and delays later calls. Lists therefore run a few at a time: otherwise a burst of
 /// large ones would all start before the first is charged.</item>
-/// <item>The messages of a stream have no deadline, and are only delayed. Large ones take their tokens a few at a time: otherwise one
-/// event for a thousand watchers would leave a debt that rejects every call for minutes.</item>
+/// <item>The messages of a stream are only delayed, by a <see cref="StreamPacer"/>.</item>
+/// <item>Logins have a request rate of their own, because a client logs in before a keep-alive stream or a health check.</item>
 /// </list>
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphores have no wait handle, and calls outlast a change of the limits.")]
 internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, StoreTraffic traffic, TimeProvider time)
 {
     private const int MaxConcurrentLists = 4;
-    private const int MaxWaitingLargeMessages = 4;
 
     // A Kubernetes object of that name has more: /registry/configmaps/default/health.
     private const int MaxHealthKeySlashes = 3;
@@ -38,10 +37,12 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
 
     private readonly TokenBucket _requests = new();
     private readonly TokenBucket _bytes = new();
+    private readonly TokenBucket _logins = new();
     private readonly SemaphoreSlim _lists = new(MaxConcurrentLists);
-    private readonly SemaphoreSlim _largeMessages = new(MaxWaitingLargeMessages);
     private readonly TaskCompletionSource _lifted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly long _createdAt = time.GetTimestamp();
+    private StreamPacer? _streamRequests;
+    private StreamPacer? _streamBytes;
     private long _waitingBytes;
 
     public long RequestsPerSecond => requestsPerSecond;
@@ -56,7 +57,7 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
     /// <exception cref="EtcdException">The turn has not come within <paramref name="maxDelay"/>, or too many calls wait.</exception>
     public async ValueTask<Turn> Admit(IMessage? request, TimeSpan maxDelay, CancellationToken cancellationToken)
     {
-        if (IsHealthCheck(request))
+        if (IsHealthCheck(request) || (request is AuthenticateRequest && TryAdmitLogin()))
         {
             return default;
         }
@@ -111,32 +112,18 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
         TimeSpan Left() => TimeSpan.FromTicks(Math.Max(0, (maxDelay - time.GetElapsedTime(start)).Ticks));
     }
 
-    public async ValueTask PaceRequest(CancellationToken cancellationToken) =>
-        CountIf(await Wait(_requests, 1, requestsPerSecond, MaxStreamDelay, cancellationToken));
+    public ValueTask<bool> PaceRequest(CancellationToken cancellationToken) => requestsPerSecond == 0
+        ? default
+        : Pace(_streamRequests ?? AddPacer(ref _streamRequests, _requests, requestsPerSecond), 1, cancellationToken);
 
     /// <summary>Returns whether it has waited.</summary>
-    public async ValueTask<bool> PaceResponse(long bytes, CancellationToken cancellationToken)
-    {
-        if (bytes <= bytesPerSecond / 100)
-        {
-            return CountIf(await Wait(_bytes, bytes, bytesPerSecond, MaxStreamDelay, cancellationToken, endsOnTick: false));
-        }
+    public ValueTask<bool> PaceResponse(long bytes, CancellationToken cancellationToken) =>
+        Pace(_streamBytes ?? AddPacer(ref _streamBytes, _bytes, bytesPerSecond), bytes, cancellationToken);
 
-        await _largeMessages.WaitAsync(cancellationToken);
-        try
-        {
-            return CountIf(await Wait(_bytes, bytes, bytesPerSecond, MaxStreamDelay, cancellationToken, endsOnTick: false));
-        }
-        finally
-        {
-            _largeMessages.Release();
-        }
-    }
-
-    // etcdctl reads the key "health" and the alarms, and kube-apiserver reads PREFIX/health.
+    // etcdctl reads the members, the key "health" and the alarms, and kube-apiserver reads PREFIX/health.
     private static bool IsHealthCheck(IMessage? request) => request switch
     {
-        StatusRequest or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get } => true,
+        StatusRequest or MemberListRequest or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get } => true,
         RangeRequest { RangeEnd.IsEmpty: true } range => IsHealthKey(range.Key.Span),
         _ => false,
     };
@@ -153,6 +140,14 @@ internal sealed class Throttle(long requestsPerSecond, long bytesPerSecond, Stor
         RequestOp op => IsList(op.RequestRange) || IsList(op.RequestDeleteRange) || IsList(op.RequestTxn),
         _ => false,
     };
+
+    private bool TryAdmitLogin() => requestsPerSecond == 0 || _logins.TryTake(requestsPerSecond, time);
+
+    private StreamPacer AddPacer(ref StreamPacer? pacer, TokenBucket bucket, long perSecond) => LazyInitializer.EnsureInitialized(
+        ref pacer, () => new(perSecond, (amount, token) => Wait(bucket, amount, perSecond, MaxStreamDelay, token, endsOnTick: false)));
+
+    private async ValueTask<bool> Pace(StreamPacer pacer, long amount, CancellationToken cancellationToken) =>
+        CountIf(await pacer.Pace(amount, cancellationToken));
 
     private async ValueTask<bool> Wait(
         TokenBucket bucket, long amount, long perSecond, TimeSpan maxDelay, CancellationToken cancellationToken, bool endsOnTick = true)
