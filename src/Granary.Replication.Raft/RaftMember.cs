@@ -55,7 +55,7 @@ internal sealed class RaftMember : IAsyncDisposable
         _transport = new NetworkTransport(Client, Published);
         var states = new ClusterStateServer(_raft, log, View);
         _handover = new LeaderHandover(_raft, log, View, Client, states, logger);
-        var alignment = new VoterAlignment(_raft, log, View, states, _handover, logger);
+        var alignment = new VoterAlignment(_raft, log, View, states, _handover, Client, options.Host, logger);
         RaftLeader = new RaftLeader(_raft, log, View, Published, states, _handover, alignment, binding, NewFeeds);
         State = new ClusterStateClient(_raft, RaftLeader, Client, View, Contact, Lifetime);
         _sender = new ReplicaSender(Stored);
@@ -196,6 +196,7 @@ internal sealed class RaftMember : IAsyncDisposable
             Silo = Silo,
             FlushMicroseconds = (long)Log.Flushes.Median.TotalMicroseconds,
             HasClients = Options.Host is { HasClients: true },
+            DeclinesVote = Options.Host?.DeclinesVote ?? !(Options.IsWitness || RaftLeader.IsReady),
         };
     }
 

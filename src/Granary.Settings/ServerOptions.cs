@@ -44,6 +44,9 @@ internal sealed record ServerOptions
 
     public IEnumerable<ListenUrl> AllListenUrls => [.. ListenClientUrls, .. ListenClientHttpUrls, .. ListenMetricsUrls];
 
+    /// <summary>The ports of named stores use TLS if any client port does.</summary>
+    public bool HasSecureStorePorts => ListenClientUrls.Any(static url => url is { IsSecure: true, EndPoint: not null });
+
     public bool EnableGrpcGateway { get; init; } = true;
 
     /// <summary>Whether /metrics is served on the client URLs.</summary>

@@ -27,7 +27,7 @@ public sealed class Authority
         _directory = directory;
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, above is null, above is null ? 1 : 0, true));
+        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, above is null, above is null ? 2 : 0, true));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, false));
         if (above is null)

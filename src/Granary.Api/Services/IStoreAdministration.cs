@@ -17,7 +17,7 @@ internal interface IStoreAdministration
 
     Task<StoreListResponse> List(StoreListRequest request, CancellationToken cancellationToken);
 
-    Task<StoreSetResponse> Set(StoreSetRequest request, CancellationToken cancellationToken);
+    Task<StoreSetResponse> Set(StoreSetRequest request, bool isAuthEnabled, CancellationToken cancellationToken);
 
     Task<StoreDeleteResponse> Delete(StoreDeleteRequest request, CancellationToken cancellationToken);
 

@@ -30,7 +30,7 @@ internal sealed class StoreAdminService(
         Serve(call, admin => admin.List(request, call.CancellationToken));
 
     public Task<StoreSetResponse> StoreSet(StoreSetRequest request, CallContext call) =>
-        Serve(call, admin => admin.Set(request, call.CancellationToken));
+        Serve(call, admin => admin.Set(request, replica.State.Auth.IsEnabled, call.CancellationToken));
 
     public Task<StoreDeleteResponse> StoreDelete(StoreDeleteRequest request, CallContext call) =>
         Serve(call, admin => admin.Delete(request, call.CancellationToken));

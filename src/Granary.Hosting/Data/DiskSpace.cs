@@ -66,6 +66,14 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     /// <summary>Whether another store may open without causing writes to be rejected. The second one raises the reserve.</summary>
     public bool HasSpaceForAnotherStore() => CanRewrite(SpareBytes - TemporaryMarginBytes, addedStores: 1);
 
+    /// <summary>Measures what the files of other stores may take, and by how much their data can raise the reserve.</summary>
+    public (long SpareBytes, long ReserveGrowthBytes) Headroom()
+    {
+        const long MaxReserveBytes = SharedCompactions * MaxRewriteBytes;
+        var reserve = Math.Min(StoredBytes, MaxReserveBytes);
+        return (SpareBytes - TemporaryMarginBytes - reserve, MaxReserveBytes - reserve);
+    }
+
     /// <summary>Whether the store may write so many bytes before it deletes the files that they replace.</summary>
     public bool HasSpaceToRewrite(long bytes) => SpareBytes >= bytes;
 

@@ -37,14 +37,15 @@ internal static class RaftEngineSettings
         TransferLogBytes = options.Raft.TransferLogBytes,
         WitnessLogBytes = options.Raft.WitnessLogBytes ?? 4 * Math.Max(options.Raft.LogBytes, RaftEngineOptions.DefaultLogBytes),
         HasNamedStores = Directory.Exists(DataDirectory.NamedStoresIn(options.EffectiveDataDirectory)),
-        Hosting = options is { Named: null, Raft.IsWitness: false } ? HostingOf(options.Stores) : null,
+        Hosting = options is { Named: null, Raft.IsWitness: false } ? HostingOf(options.Stores, options.HasSecureStorePorts) : null,
     };
 
     public static RaftDirectory WithRemedy(RaftDirectory raft, ServerOptions options, string store) =>
         new(raft.Path) { Remedy = $"rebuild it with `granary store move {store} --from {options.Name} --to {options.Name}`" };
 
-    private static HostSettings HostingOf(StoreHostingOptions stores) => new()
+    private static HostSettings HostingOf(StoreHostingOptions stores, bool hasSecurePorts) => new()
     {
+        HasSecurePorts = hasSecurePorts,
         MaxStores = stores.MaxStores,
         PortOffset = stores.PortOffset,
         UrlPatterns = { stores.UrlPatterns },

@@ -13,8 +13,7 @@ internal sealed class StoreListeners(ServerOptions options) : IConnectionListene
     /// <summary>For the connections that other members relay, which have passed TLS there.</summary>
     public QueuedListener Relayed { get; } = new("relayed");
 
-    /// <summary>The stores' ports use TLS if any client port does.</summary>
-    public bool IsSecure { get; } = options.ListenClientUrls.Any(static url => url is { IsSecure: true, EndPoint: not null });
+    public bool IsSecure { get; } = options.HasSecureStorePorts;
 
     public bool CanBind(EndPoint endpoint) => endpoint is QueuedListener;
 

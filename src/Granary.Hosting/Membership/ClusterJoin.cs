@@ -39,6 +39,12 @@ internal sealed class ClusterJoin(
         roles.Start(new Candidate(self.Id, address, process));
         _ = ResignWhenSiloFails();
         await WaitUntilServing(cancellationToken);
+        while (await engine.WhenAvailable(engine.Members.AwaitsVote, logger, cancellationToken))
+        {
+            await Task.Delay(PollInterval, cancellationToken);
+            await WaitUntilServing(cancellationToken);
+        }
+
         if (options.InitialCorruptCheck)
         {
             await CompareReplicas(directory, self.Id, cancellationToken);

@@ -79,14 +79,25 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
         base.Dispose();
     }
 
-    public HostReport Report(HostRequest request) => new()
+    public HostReport Report(HostRequest request)
     {
-        Replicas = { _runners.Values.Select(static runner => runner.Report()) },
-        PortErrors = { _ports.Errors(request.Port) },
-        Shortage = Environment.Shortage() ?? "",
-        DiskBytes = Environment.Server.Disk.TotalBytes,
-        DefaultQuotaBytes = Environment.Options.QuotaBackendBytes,
-    };
+        if (Environment.HasCatalog)
+        {
+            Environment.Catalog.Learn(request.Cluster);
+            Router.Review(Environment.Catalog.State);
+        }
+
+        return new HostReport
+        {
+            Replicas = { _runners.Values.Select(static runner => runner.Report()) },
+            PortErrors = { _ports.Errors(request.Port) },
+            Shortage = Environment.Shortage() ?? "",
+            DiskBytes = Environment.Server.Disk.TotalBytes,
+            DefaultQuotaBytes = Environment.Options.QuotaBackendBytes,
+            Headroom = Environment.Headroom(),
+            EnforcedSequence = Router.ReviewedSequence,
+        };
+    }
 
     public RelayStatus Probe(ulong relay, RelayProbe probe)
     {

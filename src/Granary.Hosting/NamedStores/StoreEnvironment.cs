@@ -5,6 +5,7 @@ using Granary.Platform;
 using Granary.Replication.Commits;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
+using Granary.Replication.Raft.Wire;
 using Granary.Settings;
 using Granary.Storage.Stores.Rocks;
 
@@ -38,7 +39,7 @@ internal sealed class StoreEnvironment(ServerContext server, PeerNetwork network
     public SemaphoreSlim Openings { get; } = new(8);
 
     /// <summary>Limits the replicas that fetch their store concurrently.</summary>
-    public SemaphoreSlim Transfers { get; } = new(3);
+    public SemaphoreSlim Transfers { get; } = new(TransferSpace.ConcurrentTransfers);
 
     public Task<StoreCatalog> WhenCatalog => catalog;
 
@@ -52,6 +53,12 @@ internal sealed class StoreEnvironment(ServerContext server, PeerNetwork network
             : $", and this server has --engine={Options.Engine.ToString().ToLowerInvariant()}"));
 
     public SegmentLogOptions JournalIn(string path) => LogSizes.ForNamedStore(path, Options.MaxRequestBytes);
+
+    public DiskHeadroom Headroom()
+    {
+        var (spare, growth) = server.Disk.Headroom();
+        return new DiskHeadroom { SpareBytes = spare, ReserveGrowthBytes = growth };
+    }
 
     /// <summary>Why this member cannot open another replica; null if it can.</summary>
     public string? Shortage()

@@ -1,10 +1,8 @@
-using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using Granary.Mvcc;
 using Granary.Protos.Admin;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
-using Granary.Security.Tls;
 using Granary.Settings;
 
 namespace Granary.Hosting.NamedStores;
@@ -60,7 +58,7 @@ internal static partial class StoreRowSettings
     }
 
     /// <summary>Copies the settings that are present. The number of replicas is only checked, because it needs a plan.</summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">One is invalid.</exception>
+    /// <exception cref="Mvcc.Errors.EtcdException">One is malformed.</exception>
     public static void Apply(StoreSettings settings, StoreRow row, ServerOptions member)
     {
         if (settings.HasReplicas)
@@ -114,16 +112,8 @@ internal static partial class StoreRowSettings
 
         if (settings.Trust is { } trust)
         {
-            CheckTrust(trust, member);
             row.TrustedCas.Clear();
             row.TrustedCas.Add(trust.Certificates.Distinct());
-        }
-
-        if (settings.Clients is not null || settings.Trust is not null)
-        {
-            Require(
-                member.Tls.RequiresClientCertificate || row.TrustedCas.Count > 0 || row.AllowedClients.All(static one => one == AnyClient),
-                "no client could connect, because this member verifies no client certificates: give it or the store a --trusted-ca-file");
         }
     }
 
@@ -136,32 +126,6 @@ internal static partial class StoreRowSettings
             && trimmed.EndsWith($":{url.Port}", StringComparison.Ordinal);
         Require(isValid, $"{CatalogErrors.Quoted(text)} is not a client URL: write it as in https://team-a.example:2379, with the port");
         return trimmed.ToLowerInvariant();
-    }
-
-    private static void CheckTrust(StoreTrust trust, ServerOptions member)
-    {
-        if (trust.Certificates.Count == 0)
-        {
-            return;
-        }
-
-        Require(
-            member.ListenClientUrls.Any(static url => url.IsSecure),
-            "a store's CAs need TLS: start the members with an https:// URL in --listen-client-urls");
-        try
-        {
-            var authorities = StoreAuthorities.Load(trust.Certificates.Select(static der => der.Memory));
-            StoreAuthorities.Check(authorities);
-            if (member.Tls.TrustedCaFile is { } file)
-            {
-                StoreAuthorities.CheckIndependent(authorities, CertificateFiles.ReadAll(file, "trusted-ca-file"));
-            }
-        }
-        catch (Exception exception) when (exception is FormatException or CryptographicException or SettingsException)
-        {
-            var reason = exception is CryptographicException ? "one is not a certificate in DER" : exception.Message;
-            throw CatalogErrors.Invalid($"the store's CAs cannot be used: {reason}");
-        }
     }
 
     private static void CheckPort(int port, StoreHostingOptions hosting)

@@ -26,7 +26,7 @@ internal sealed partial class StoreTrustCheck(StoreEnvironment environment, ILog
         foreach (var store in due)
         {
             var ofStore = StoreAuthorities.Load(store.TrustedCas.Select(static der => der.Memory));
-            if (StoreAuthorities.FindOverlap(ofStore, ofServer) is { } overlap)
+            if (StoreAuthorities.FindOverlap(ofStore, ofServer, StoreAuthorities.ServerFile) is { } overlap)
             {
                 LogOverlap(logger, store.Name, overlap);
             }

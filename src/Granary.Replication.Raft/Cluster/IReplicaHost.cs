@@ -9,6 +9,18 @@ public interface IReplicaHost
     /// <summary>Whether this replica accepts clients, or still has their connections.</summary>
     bool HasClients { get; }
 
+    /// <summary>Whether a vote for this replica would put the store at risk now.</summary>
+    bool DeclinesVote { get; }
+
+    /// <summary>The replicas that are going to vote, which may not have registered yet.</summary>
+    IEnumerable<ulong> ExpectedVoters { get; }
+
+    /// <inheritdoc cref="StoreRows.IsDispensable"/>
+    bool IsDispensable(ulong replica);
+
+    /// <summary>Whether this replica may store so many more bytes of a snapshot without stopping the writes of other stores.</summary>
+    bool HasSpaceToLoad(long bytes);
+
     /// <summary>The current peer URLs of another replica's host; none if the catalog does not have it.</summary>
     IEnumerable<string> PeerUrlsOf(ulong replica);
 

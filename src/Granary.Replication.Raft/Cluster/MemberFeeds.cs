@@ -50,11 +50,16 @@ internal sealed class MemberFeeds(
     {
         var commit = log.CommitIndex;
         var voters = log.Voters.Ids;
-        return voters.Where(id => state.Find(id) is not { IsWitness: true })
-            .Select(id => id == leader ? commit : RaftIndex.Min(commit, term.MatchOf(id)))
-            .OrderDescending()
-            .Take((voters.Count / 2) + 1)
-            .LastOrDefault();
+        var fullVoters = voters.Where(id => state.Find(id) is not { IsWitness: true });
+
+        // While a vote passes from one member to another, these stand in for the missing voter.
+        var withoutVote = state.Members
+            .Where(row => row is { IsLearner: false, IsLeaving: false, IsWitness: false } && row.HasStarted() && !voters.Contains(row.Id))
+            .Select(static row => row.Id);
+        return Matches(fullVoters).Concat(Matches(withoutVote)).Take((voters.Count / 2) + 1).DefaultIfEmpty().Min();
+
+        IEnumerable<RaftIndex> Matches(IEnumerable<ulong> members) =>
+            members.Select(id => id == leader ? commit : RaftIndex.Min(commit, term.MatchOf(id))).OrderDescending();
     }
 
     private async Task Feed(ulong id)

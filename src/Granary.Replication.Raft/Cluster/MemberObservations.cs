@@ -15,8 +15,11 @@ internal sealed class MemberObservations
         _replicas = hosts.Values.SelectMany(static host => host.Replicas).ToLookup(static replica => replica.Id);
     }
 
-    /// <summary>For how long members have not reported.</summary>
+    /// <summary>For how long members have not reported, and joining replicas have been failing, by their IDs.</summary>
     public IReadOnlyDictionary<ulong, TimeSpan> Downtimes { get; init; } = new Dictionary<ulong, TimeSpan>();
+
+    /// <summary>The members that have not confirmed the last change of a store's access.</summary>
+    public IReadOnlyList<ulong> Outdated { get; init; } = [];
 
     /// <summary>Knows only which members respond to the leader. No replica is known to be open, or to have failed.</summary>
     public static MemberObservations OfLeader(StateResult current) =>
@@ -47,8 +50,30 @@ internal sealed class MemberObservations
     public bool Suffice(IEnumerable<ReplicaRow> replicas) => replicas.Sum(replica => IsReliable(replica) ? 1 : -1) > 0;
 
     /// <summary>Whether a store can commit. If it has a leader, it may owe that to a replica that is joining or leaving.</summary>
-    public bool HasQuorum(StoreRow store) => HaveQuorum(store.Voters())
-        || (LeaderOf(store) is not null && HaveQuorum(store.Replicas.Where(replica => replica.ServesClients() || IsServing(replica))));
+    public bool HasQuorum(StoreRow store)
+    {
+        if (VotersOf(store) is { } voters)
+        {
+            return HaveQuorum(voters);
+        }
+
+        var mayVote = store.Replicas.Where(replica => replica.ServesClients() || IsServing(replica));
+        return HaveQuorum(store.Voters()) || (LeaderOf(store) is not null && HaveQuorum(mayVote));
+    }
+
+    /// <summary>Raft's voters, as the replica with the longest committed log knows them; null if no replica reports them.</summary>
+    public List<ReplicaRow>? VotersOf(StoreRow store)
+    {
+        var newest = store.Replicas.Select(ReportOf).MaxBy(static report => (report?.IsLeader, report?.CommitIndex));
+        return newest is { Voters.Count: > 0 } && !store.IsForced ? [.. store.Replicas.Where(one => newest.Voters.Contains(one.Id))] : null;
+    }
+
+    /// <summary>The size of a store's snapshot; 0 if no replica reports it.</summary>
+    public long SizeOf(StoreRow store) =>
+        store.Replicas.Select(ReportOf).OfType<ReplicaReport>().Max(static one => (long?)Math.Max(one.SizeBytes, one.RetainedBytes)) ?? 0;
+
+    /// <summary>Whether a replica has yet to fetch or load its store.</summary>
+    public bool IsArriving(ReplicaRow replica) => replica.Phase == ReplicaPhase.Joining && ReportOf(replica) is null or { Revision: 0 };
 
     /// <summary>A deposed leader may not have noticed its successor, which has the later revision.</summary>
     public ReplicaRow? LeaderOf(StoreRow store) =>

@@ -107,7 +107,7 @@ internal sealed class RaftLeader(
             feeds.Update();
             try
             {
-                await alignment.Align(won.Term, termEnded);
+                await alignment.Align(won, termEnded);
 
                 // Twice in a row, because a process that was paused has not read its followers' requests yet.
                 unreachable = IsUnreachable(won) ? unreachable + 1 : 0;

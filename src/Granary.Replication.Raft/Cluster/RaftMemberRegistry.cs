@@ -48,7 +48,7 @@ internal sealed class RaftMemberRegistry(
         return AsRegistered(rows);
     }
 
-    /// <remarks>The data directory identifies the member, and only <see cref="SetPeerUrls"/> changes its peer URLs. A voter returns once it has its vote.</remarks>
+    /// <remarks>The data directory identifies the member, and only <see cref="SetPeerUrls"/> changes its peer URLs.</remarks>
     public async Task<RegisteredMember> Join(RegisteredMember joining)
     {
         var state = await cluster.Change((next, _) =>
@@ -59,8 +59,19 @@ internal sealed class RaftMemberRegistry(
             row.ClientUrls.Clear();
             row.ClientUrls.Add(joining.ClientUrls);
         });
-        await cluster.Until(current => current.Cluster.Find(memberId) is not { IsLearner: false } || current.Voters.Contains(memberId));
         return state.Find(memberId)!.AsRegistered();
+    }
+
+    /// <remarks>The vote of a named store's replica can depend on others. The catalog lists it as joining meanwhile.</remarks>
+    public async Task<bool> AwaitsVote()
+    {
+        if (options.Host is not null)
+        {
+            return false;
+        }
+
+        var current = await cluster.Read();
+        return current.Cluster.Find(memberId) is { IsLearner: false } && !current.Voters.Contains(memberId);
     }
 
     public async Task<RegisteredMember> Add(IReadOnlyList<string> peerUrls, int? maxLearners)

@@ -31,8 +31,14 @@ internal static class StoreRows
 
     public static bool ServesClients(this ReplicaRow replica) => replica.Phase is ReplicaPhase.Serving or ReplicaPhase.Replaced;
 
-    /// <summary>The replicas that have all data and certainly vote. One that is joining or leaving may vote too.</summary>
+    /// <summary>The replicas that have joined, and are not leaving. Raft's voters differ during a move.</summary>
     public static IEnumerable<ReplicaRow> Voters(this StoreRow store) => store.Replicas.Where(ServesClients);
+
+    /// <summary>Whether a replica may lose its vote while it does not respond: it is not established yet, or is on its way out.</summary>
+    public static bool IsDispensable(this ReplicaRow replica) => replica.Phase != ReplicaPhase.Serving;
+
+    /// <summary>The replicas for which a single voter waits. A store that admits no clients yet has no availability to protect.</summary>
+    public static IEnumerable<ReplicaRow> ExpectedVoters(this StoreRow store) => store.IsReady ? store.Planned() : [];
 
     public static bool IsMoving(this StoreRow store) => store.Replicas.Any(static replica => replica.Phase != ReplicaPhase.Serving);
 

@@ -92,6 +92,9 @@ public sealed class RaftTerm
     /// <summary>Whether another member has responded within the election timeout.</summary>
     public bool IsActive(ulong member) => _cluster.Progress.HasResponded(member, _options.Times.ElectionTimeout);
 
+    /// <summary>Unlike <see cref="IsActive"/>, this is false as soon as a request has failed.</summary>
+    internal bool IsResponding(ulong member) => IsActive(member) && !_cluster.Progress.HasFailed(member);
+
     /// <summary>Whether another member has the committed entries. Under load it never has all, so it may lag by one request.</summary>
     public bool IsCaughtUp(ulong member)
     {

@@ -25,6 +25,7 @@ internal static class MessageChecks
                     && last.CalculateSize() < MessageLimits.StateBytes
                     && LogSummary.Parser.ParseFrom(last.Summary).Cluster?.ClusterId == clusterId,
                 { SwapState: { } state } => state.ClusterId == clusterId,
+                { Host.Cluster: { } state } => state.ClusterId == clusterId && state.Members.Count > 0,
                 _ => true,
             };
             if (!isValid)

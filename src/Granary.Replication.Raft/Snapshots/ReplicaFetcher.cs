@@ -122,6 +122,7 @@ internal sealed partial class ReplicaFetcher(
         replace(store => ReplicaCopy.Fill(store, chunks.Select((chunk, number) =>
         {
             cancellationToken.ThrowIfCancellationRequested();
+            RequireSpace(chunk.Length);
             if (progress.TryPass())
             {
                 Log.Loading(logger, lastRecord.Value, number);
@@ -132,6 +133,15 @@ internal sealed partial class ReplicaFetcher(
         stored.Durable = lastRecord;
         Log.Loaded(logger, lastRecord.Value, options.Clock.GetElapsedTime(start).TotalSeconds);
     });
+
+    // The placement has checked the space, but the store or its neighbors may have grown since.
+    private void RequireSpace(long bytes)
+    {
+        if (options.Host?.HasSpaceToLoad(bytes) is false)
+        {
+            throw new EngineFailedException("this member has too little disk space for the store: free some, or move the replica");
+        }
+    }
 
     private async Task Fetch(RecordIndex record, ulong preferred, CancellationToken stopping)
     {
@@ -178,6 +188,7 @@ internal sealed partial class ReplicaFetcher(
 
                 failures = 0;
                 ReceivedBytes += chunk.Data.Length;
+                RequireSpace(ReceivedBytes);
                 request.Number++;
                 if (progress.TryPass())
                 {

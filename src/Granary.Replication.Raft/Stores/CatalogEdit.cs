@@ -14,6 +14,7 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
     public const int MaxStores = 1024;
 
     private readonly List<RetiredPort> _portsBefore = PortHistory.InUse(state);
+    private readonly List<StoreRow> _accessBefore = [.. state.LiveStores().Select(AccessOf)];
 
     public ClusterState State => state;
 
@@ -35,17 +36,16 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
 
     /// <summary>Adds a store whose only replica is its founder, and plans the others.</summary>
     /// <param name="isCountExact">Whether it is an error if there are fewer members than wanted replicas.</param>
-    public void Create(StoreRow store, bool isCountExact)
+    /// <param name="sizeBytes">The size of the snapshot from which it starts.</param>
+    public void Create(StoreRow store, bool isCountExact, long sizeBytes = 0)
     {
-        RequireVersion(ClusterVersion.NamedStores, "named stores need");
+        state.RequireVersion(ClusterVersion.NamedStores, "named stores need");
         if (state.Stores.Count >= MaxStores)
         {
             throw CatalogErrors.Refused($"the cluster has {MaxStores} stores, including deleted ones, which is the limit: purge one");
         }
 
-        RequireSupported(store);
-        RequireUnique(store);
-        Placement.Place(store, isCountExact);
+        Placement.Place(store, isCountExact, sizeBytes);
         state.Stores.Add(store);
     }
 
@@ -72,7 +72,14 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
         var stores = StoreHealth.Assess(state, observed).Values;
         foreach (var move in stores.SelectMany(static health => health.Repair?.Moves ?? []))
         {
-            Placement.Plan(Store(move.Store), move.From, move.To);
+            var store = Store(move.Store);
+            if (store.PlannedOn(move.From) is { Phase: ReplicaPhase.Joining })
+            {
+                store.FailedTargets.Remove(move.From);
+                store.FailedTargets.Add(move.From);
+            }
+
+            Placement.Plan(store, move.From, move.To);
         }
 
         return stores;
@@ -96,7 +103,7 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
 
         if (bump > 0)
         {
-            RequireVersion(ClusterVersion.StoreRepair, "--bump-revision needs");
+            state.RequireVersion(ClusterVersion.StoreRepair, "--bump-revision needs");
             var revision = observed.ReportOf(survivor)!.Revision;
             store.RecoveryRevision = bump <= (ulong)Math.Max(0, RevisionBumpRecord.MaxRevision - revision)
                 ? revision + (long)bump
@@ -104,29 +111,6 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
         }
 
         store.TryForce(member.Id);
-    }
-
-    /// <summary>Refuses the settings that a member of an earlier release would ignore.</summary>
-    public void RequireSupported(StoreRow store)
-    {
-        if (store.TrustedCas.Count > 0 || store.AdvertisedUrls.Count > 0 || store.MaxRequestsPerSecond > 0 || store.MaxBytesPerSecond > 0)
-        {
-            RequireVersion(ClusterVersion.Tenants, "a store's own CAs, rates and URLs need");
-        }
-    }
-
-    public void RequireUnique(StoreRow store)
-    {
-        var others = state.LiveStores().Where(other => other.Id != store.Id).ToList();
-        if (others.Exists(other => other.Name == store.Name))
-        {
-            throw CatalogErrors.Taken($"the store {store.Name} exists already");
-        }
-
-        if (store.Port != 0 && others.Find(other => other.Port == store.Port) is { } owner)
-        {
-            throw CatalogErrors.Refused($"port {store.Port} belongs to the store {owner.Name}: choose another");
-        }
     }
 
     /// <summary>Removes stores, and lets the members delete their files.</summary>
@@ -149,8 +133,18 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
     public void Advance()
     {
         PortHistory.Retire(state, _portsBefore);
+        if (HasAccessChanged())
+        {
+            state.AccessSequence = state.Sequence + 1;
+        }
+
         foreach (var store in state.LiveStores())
         {
+            if (!store.IsMoving())
+            {
+                store.FailedTargets.Clear();
+            }
+
             var joining = store.Replicas.Where(static replica => replica.Phase == ReplicaPhase.Joining).ToList();
             var serving = store.Replicas.Count(static replica => replica.Phase == ReplicaPhase.Serving);
             store.IsReady |= serving > joining.Count && !joining.Exists(replica => observed.IsUp(replica.Host));
@@ -167,12 +161,13 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
         }
     }
 
-    private void RequireVersion(int version, string subject)
+    private static StoreRow AccessOf(StoreRow store) =>
+        new() { Id = store.Id, Port = store.Port, TrustedCas = { store.TrustedCas }, AllowedClients = { store.AllowedClients } };
+
+    // A new store withdraws access only by its own CAs, whose clients no other store admits from then on.
+    private bool HasAccessChanged()
     {
-        if (state.Version < version)
-        {
-            throw CatalogErrors.Refused(
-                $"{subject} cluster version {version}, but it is {state.Version}: upgrade and start every member, without --hold-upgrade");
-        }
+        var now = state.LiveStores().Select(AccessOf).ToList();
+        return _accessBefore.Except(now).Any() || now.Except(_accessBefore).Any(static added => added.TrustedCas.Count > 0);
     }
 }

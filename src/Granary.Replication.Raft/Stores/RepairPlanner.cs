@@ -25,82 +25,89 @@ internal sealed class RepairPlanner
         _observed = observed;
         _placement = new StorePlacement(_planned, observed);
         _delay = TimeSpan.FromMilliseconds(state.Members.Max(static member => member.Hosting?.RepairDelayMilliseconds) ?? 0);
-        _whyStopped = WhyStopped();
+        _whyStopped = WhyStopped(state, observed);
 
         // A transfer that cannot proceed must not keep other stores from their repair.
         _transfers = state.LiveStores().Where(CanChange).SelectMany(static store => store.Replicas)
-            .Count(replica => replica.Phase == ReplicaPhase.Joining && observed.IsReliable(replica));
+            .Count(replica => observed.IsArriving(replica) && observed.IsReliable(replica));
+    }
+
+    /// <summary>Why no store is repaired now; null if repair is active.</summary>
+    public static string? WhyStopped(ClusterState state, MemberObservations observed)
+    {
+        if (state.Version < ClusterVersion.StoreRepair)
+        {
+            return $"repair needs cluster version {ClusterVersion.StoreRepair}";
+        }
+
+        if (state.Members.FirstOrDefault(static member => member.Hosting is { RepairDelayMilliseconds: 0 }) is { } off)
+        {
+            return $"--store-repair-delay turns repair off at {state.NameOf(off.Id)}";
+        }
+
+        // That is more likely a partition or a zone's outage than a loss, and the other members may not bear all its replicas.
+        var hosts = state.LiveStores().SelectMany(StoreRows.Planned).Select(static replica => replica.Host).ToHashSet();
+        var down = state.Members.Count(member => !observed.IsUp(member.Id) && hosts.Contains(member.Id));
+        var all = down + state.Members.Count(member => observed.IsUp(member.Id) && member.Hosting is { MaxStores: > 0 });
+        return down > 1 && 3 * down >= all ? $"repair has stopped, because {down} of {all} members are down" : null;
     }
 
     /// <summary>Returns null if the store lacks no replica, or has no quorum.</summary>
     public RepairStep? NextStep(StoreRow store)
     {
-        var down = store.Planned().Where(replica => !_observed.IsUp(replica.Host)).MaxBy(DowntimeOf);
+        var failed = store.Planned().Where(HasFailed).MaxBy(DowntimeOf);
         var isShort = store.Planned().Count() < store.WantedReplicas;
-        if ((down is null && !isShort) || !CanChange(store))
+        if ((failed is null && !isShort) || !CanChange(store))
         {
             return null;
         }
 
         var copy = _planned.FindStore(store.Id)!;
-        return down is null ? Add(copy) : Replace(copy, down);
+        return failed is null ? Add(copy) : Replace(copy, failed);
     }
 
-    private TimeSpan DowntimeOf(ReplicaRow replica) => _observed.Downtimes.GetValueOrDefault(replica.Host);
+    private bool HasFailed(ReplicaRow replica) =>
+        replica.Phase == ReplicaPhase.Joining ? !_observed.IsReliable(replica) : !_observed.IsUp(replica.Host);
+
+    private TimeSpan DowntimeOf(ReplicaRow replica)
+    {
+        var ofMember = _observed.Downtimes.GetValueOrDefault(replica.Host);
+        var ofReplica = _observed.Downtimes.GetValueOrDefault(replica.Id);
+        return ofMember > ofReplica ? ofMember : ofReplica;
+    }
 
     private bool CanChange(StoreRow store) => _placement.CanChange(store) && _observed.LeaderOf(store) is not null;
-
-    private string? WhyStopped()
-    {
-        if (_planned.Version < ClusterVersion.StoreRepair)
-        {
-            return $"repair needs cluster version {ClusterVersion.StoreRepair}";
-        }
-
-        if (_planned.Members.FirstOrDefault(static member => member.Hosting is { RepairDelayMilliseconds: 0 }) is { } off)
-        {
-            return $"--store-repair-delay turns repair off at {_planned.NameOf(off.Id)}";
-        }
-
-        // That is more likely a partition or a zone's outage than a loss, and the other members may not bear all its replicas.
-        var down = _planned.Members.Count(member => !_observed.IsUp(member.Id) && _placement.ReplicasOn(member.Id) > 0);
-        var all = down + _planned.Members.Count(member => _observed.IsUp(member.Id) && member.Hosting is { MaxStores: > 0 });
-        return down > 1 && 3 * down >= all ? $"repair has stopped, because {down} of {all} members are down" : null;
-    }
 
     private RepairStep Replace(StoreRow store, ReplicaRow replica)
     {
         var member = _planned.NameOf(replica.Host);
+        var isDown = !_observed.IsUp(replica.Host);
+        var restore = isDown ? $"start {member}" : $"correct the fault at {member}";
         if (_placement.TargetsFor(store, replica.Host) is not [var target, ..])
         {
             return new(
-                $"no member can take its replica{_placement.Obstacles(store)}: start {member} or a read replica, " +
+                $"no member can take its replica{_placement.Obstacles(store)}: {restore}, add a read replica, " +
                 $"or run `granary store drain {member} --reduce` and then replace the member");
         }
 
-        var byCommand = $"start {member}, or run `granary store drain {member}`";
+        var command = isDown ? $"drain {member}" : $"move {store.Name} --from {member} --to MEMBER";
+        var byCommand = $"{restore}, or run `granary store {command}`";
         if (_whyStopped is not null)
         {
             return new($"{_whyStopped}: {byCommand}");
         }
 
-        var delay = FormattableString.Invariant($"{_delay.TotalSeconds}s");
-        if (DowntimeOf(replica) < _delay)
-        {
-            return new($"repair replaces the replica when {member} has been down for {delay}. To act sooner, {byCommand}");
-        }
-
-        var cause = $"{member} has been down for {delay}";
-        return Start(transfers: 1, cause, () => _placement.Plan(store, replica.Host, target.Id));
+        var cause = FormattableString.Invariant($"{member} has been {(isDown ? "down" : "failing")} for {_delay.TotalSeconds}s");
+        return DowntimeOf(replica) < _delay
+            ? new($"repair replaces the replica when {cause}. To act sooner, {byCommand}")
+            : Start(transfers: 1, cause, () => _placement.Plan(store, replica.Host, target.Id));
     }
 
     private RepairStep Add(StoreRow store)
     {
         var present = store.Planned().Count();
-        var possible = Math.Min(store.WantedReplicas, present + _placement.TargetsFor(store).Count);
-
-        // Two replicas need both their members, so a second one alone would make an outage more likely.
-        if (possible == present || possible == 2)
+        var possible = _placement.ReachableReplicas(store);
+        if (possible == present)
         {
             var fewer = present < 3 ? 1 : 3;
             return new(

@@ -29,6 +29,10 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
         var isLeader = _member.RaftLeader.Won is not null;
         var isFounding = !store.IsReady && isLeader;
         var isJoining = store.Find(_member.Id) is { Phase: ReplicaPhase.Joining };
+        if (isJoining && !_member.Log.Voters.Ids.Contains(_member.Id))
+        {
+            return false;
+        }
 
         // A replaced replica stays while the others have no quorum. Any change of the catalog checks that again.
         var isRetiring = store.Replicas.Any(static replica => replica.Phase == ReplicaPhase.Replaced)

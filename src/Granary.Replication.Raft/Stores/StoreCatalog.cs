@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
@@ -13,7 +14,10 @@ internal sealed class StoreCatalog(RaftEngine engine)
     private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
 
     private readonly RaftMember _member = engine.Member;
-    private readonly MemberDowntimes _downtimes = new(engine.Member.Options.Clock);
+    private readonly FailureClocks _failures = new(engine.Member.Options.Clock);
+
+    // By member, the last state that it has confirmed to this one.
+    private readonly ConcurrentDictionary<ulong, long> _enforced = new();
 
     // Concurrent changes would conflict, and each conflict costs two transfers of the whole state.
     private readonly SemaphoreSlim _changing = new(1);
@@ -44,16 +48,21 @@ internal sealed class StoreCatalog(RaftEngine engine)
     public Task<ClusterState> Change(MemberObservations? observed, Action<CatalogEdit> edit, CancellationToken cancellationToken) =>
         ChangeInTurn(observed, edit, cancellationToken).WaitAsync(cancellationToken);
 
-    /// <summary>Asks all members for their reports.</summary>
+    /// <inheritdoc cref="ClusterView.Learn"/>
+    public void Learn(ClusterState? state) => _member.View.Learn(state);
+
+    /// <summary>Asks all members for their reports, and sends the catalog to those that lack the last change of a store's access.</summary>
     /// <param name="port">A port that the members should try to bind; 0 for none.</param>
     public async Task<MemberObservations> Survey(int port, CancellationToken cancellationToken)
     {
-        var request = new HostRequest { Port = port };
-        var hosts = State.Members.Where(static row => row.Hosting is not null).Select(static row => row.Id).ToList();
-        var responses = await Task.WhenAll(hosts.Select(host => ReportOf(host, request, cancellationToken)));
+        var state = State;
+        var hosts = state.Members.Where(static row => row.Hosting is not null).Select(static row => row.Id).ToList();
+        var responses = await Task.WhenAll(hosts.Select(host => Survey(host, state, port, cancellationToken)));
         var reports = hosts.Zip(responses).Where(static one => one.Second is not null)
             .ToDictionary(static one => one.First, static one => one.Second!);
-        return new MemberObservations(reports) { Downtimes = _downtimes.Record(hosts.Except(reports.Keys), engine.HasLeader) };
+        var outdated = hosts.FindAll(host => _enforced.GetValueOrDefault(host) < state.AccessSequence && !state.Find(host)!.IsWitness);
+        var downtimes = _failures.Record(state, new MemberObservations(reports), engine.HasLeader);
+        return new MemberObservations(reports) { Downtimes = downtimes, Outdated = outdated };
     }
 
     /// <summary>Returns null unless the member responds within the election timeout. An earlier release responds without a body.</summary>
@@ -86,6 +95,23 @@ internal sealed class StoreCatalog(RaftEngine engine)
         }
 
         return null;
+    }
+
+    private async Task<HostReport?> Survey(ulong host, ClusterState state, int port, CancellationToken cancellationToken)
+    {
+        var report = await ReportOf(host, new HostRequest { Port = port }, cancellationToken);
+        if (report is { HasEnforcedSequence: true } && report.EnforcedSequence < state.AccessSequence)
+        {
+            report = await ReportOf(host, new HostRequest { Port = port, Cluster = state }, cancellationToken) ?? report;
+        }
+
+        if (report is not null)
+        {
+            // A member of an earlier release confirms nothing.
+            _enforced.AddOrUpdate(host, report.EnforcedSequence, (_, earlier) => Math.Max(earlier, report.EnforcedSequence));
+        }
+
+        return report;
     }
 
     // Null if the member does not respond, or is still starting.

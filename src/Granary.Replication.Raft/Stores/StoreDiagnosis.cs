@@ -56,16 +56,17 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
         }
 
         var reports = store.Replicas.Select(observed.ReportOf).OfType<ReplicaReport>().ToList();
-        if (observed.HaveQuorum(store.Voters()) && reports.Exists(static report => report is { IsOpen: true, HasRecentLeader: true }))
+        if (observed.HasQuorum(store) && reports.Exists(static report => report is { IsOpen: true, HasRecentLeader: true }))
         {
             return null;
         }
 
-        // A replica that is joining or leaving may have a vote. Without a leader, assume the worse case.
-        var voters = store.Replicas.Where(replica => replica.ServesClients() || (replica.HasDirectory && !observed.IsRunning(replica)));
+        // A replica that is joining or leaving may have a vote. If no replica reports the voters, assume the worse case.
+        var voters = observed.VotersOf(store)
+            ?? [.. store.Replicas.Where(replica => replica.ServesClients() || (replica.HasDirectory && !observed.IsRunning(replica)))];
         if (!observed.HaveQuorum(voters))
         {
-            var detail = $"it has no quorum, with {running.Count} of {voters.Count()} replicas running";
+            var detail = $"it has no quorum, with {voters.Count(observed.IsRunning)} of {voters.Count} replicas running";
             return Because(Reason.NoQuorum, detail, LostQuorum.Remedy(state, store, observed), isBlocked: true);
         }
 
@@ -100,7 +101,8 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
 
         if (store.Planned().FirstOrDefault(HasFailed) is { } failed)
         {
-            return Because(Reason.ReplicaFailed, $"the replica on {state.NameOf(failed.Host)} has failed", RemedyFor(failed));
+            var nextStep = failed.Phase == ReplicaPhase.Joining && repair is not null ? repair.Text : RemedyFor(failed);
+            return Because(Reason.ReplicaFailed, $"the replica on {state.NameOf(failed.Host)} has failed", nextStep);
         }
 
         if (HostsWhere(replica => IsCutOff(replica) || (replica.ServesClients() && !observed.IsServing(replica))) is { } lagging)
@@ -140,7 +142,21 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
         // A rebuilt replica starts only after its predecessor's removal, which needs a quorum without both.
         var staying = store.Replicas.DistinctBy(static one => one.Host).Where(static one => one.Phase != ReplicaPhase.Leaving);
         var isRebuildStuck = joining.Except(staying).Any() && !observed.Suffice(staying);
-        return isRebuildStuck || !joining.All(observed.IsReliable) || (store.IsMoving() && !observed.Suffice(store.Planned()));
+        var isPlanBroken = !joining.All(observed.IsReliable) || (store.IsMoving() && !observed.Suffice(store.Planned()));
+        return isRebuildStuck || isPlanBroken || IsVoteWithheld();
+    }
+
+    // Whether the joining replicas would get no vote even if all had caught up.
+    private bool IsVoteWithheld()
+    {
+        if (observed.VotersOf(store) is not { } voters || !store.ExpectedVoters().Except(voters).Any())
+        {
+            return false;
+        }
+
+        var holders = voters.Union(store.ExpectedVoters())
+            .Select(replica => new VoteHolder(replica.Id, voters.Contains(replica), observed.IsReliable(replica), replica.IsDispensable()));
+        return VoteOrder.Next([.. holders]) is null;
     }
 
     private void AddRisks(StoreCondition condition)

@@ -5,7 +5,7 @@ using Granary.Replication.Raft.Wire;
 namespace Granary.Replication.Raft.Stores;
 
 /// <summary>Plans which members have each store's replicas and its leader.</summary>
-/// <remarks>It spreads a store over the zones first, and then evens out the members' counts. It ignores sizes and loads.</remarks>
+/// <remarks>Among the members with enough disk space, it spreads a store over the zones first, and then evens out their counts.</remarks>
 /// <param name="state">The state to edit.</param>
 internal sealed class StorePlacement(ClusterState state, MemberObservations observed)
 {
@@ -16,6 +16,9 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
 
     // The planned replicas by member; null after a change.
     private Dictionary<ulong, int>? _counts;
+
+    // The sizes of the stores that each member has yet to receive; null after a change.
+    private ILookup<ulong, long>? _arriving;
 
     public IReadOnlyList<ReplicaMove> Moves => _moves;
 
@@ -36,15 +39,15 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
     [
         .. state.Members.Where(row => (WhyNotFor(store, row) ?? WhyNoTarget(row)) is null)
             .Where(row => store.ReplicaOn(row.Id) is not { } replaced || observed.IsReliable(replaced))
-            .OrderBy(row => (InZoneOf(row.Id, store, except: from), ReplicasOn(row.Id))),
+            .OrderBy(row => (store.FailedTargets.IndexOf(row.Id), InZoneOf(row.Id, store, except: from), ReplicasOn(row.Id))),
     ];
 
     /// <summary>Plans the replicas of a new store. Its founder leaves again unless its host is among the least used.</summary>
-    public void Place(StoreRow store, bool isCountExact)
+    public void Place(StoreRow store, bool isCountExact, long sizeBytes)
     {
         var founder = store.Replicas.Single();
         var count = isCountExact ? store.WantedReplicas : Math.Clamp(Hosts.Count(), 1, store.WantedReplicas);
-        var candidates = Hosts.Where(row => WhyFull(row) is null).Select(static row => row.Id).ToList();
+        var candidates = Hosts.Where(row => (WhyFull(row) ?? WhyTooSmallHere(row)) is null).Select(static row => row.Id).ToList();
         List<ulong> chosen = [];
         while (chosen.Count < Math.Min(count, candidates.Count))
         {
@@ -54,14 +57,18 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
 
         if (chosen.Count < count || chosen.Count(observed.IsUp) <= count / 2)
         {
-            var available = state.Members.Count(row => WhyNoTarget(row) is null);
-            throw CatalogErrors.Refused($"the store needs {count} members, and {available} can take a replica{Obstacles(store: null)}");
+            var available = candidates.Count(observed.IsUp);
+            var obstacles = Obstacles(WhyTooSmallHere);
+            throw CatalogErrors.Refused($"the store needs {count} members, and {available} can take a replica{obstacles}");
         }
 
         founder.Phase = chosen.Contains(founder.Host) ? ReplicaPhase.Serving : ReplicaPhase.Replaced;
-        store.Replicas.Add(chosen.Where(host => host != founder.Host).Select(NewReplica));
+        store.Replicas.Add(chosen.Where(host => host != founder.Host).Select(host => NewReplica(host, sizeBytes)));
         store.LeaderHost = chosen.MinBy(LeadersOn);
         _counts = null;
+        _arriving = null;
+
+        string? WhyTooSmallHere(MemberRow row) => row.Id == founder.Host ? null : WhyTooSmall(row, sizeBytes);
     }
 
     /// <summary>Moves a replica. A move to the same member rebuilds it, and one back to its source cancels an unfinished move.</summary>
@@ -77,6 +84,13 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
         }
         else if (from.Id == to.Id)
         {
+            var size = observed.SizeOf(store);
+            var shortage = WhyTooSmall(to, size, freedBytes: size);
+            if (replica.HasDirectory && !observed.IsArriving(replica) && shortage is not null)
+            {
+                throw CatalogErrors.Refused($"member {to.Name} {shortage}: correct that, or move the replica to another member");
+            }
+
             if (replica.HasDirectory && !TryRebuild(store, replica))
             {
                 throw CatalogErrors.Refused(
@@ -105,7 +119,7 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
         }
 
         replica.Phase = ReplicaPhase.Leaving;
-        store.Replicas.Add(NewReplica(replica.Host));
+        store.Replicas.Add(NewReplica(replica.Host, observed.SizeOf(store)));
         _moves.Add(new(store.Name, replica.Host, replica.Host));
         return true;
     }
@@ -136,6 +150,16 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
         }
     }
 
+    /// <summary>The number of replicas to which a store can grow now.</summary>
+    public int ReachableReplicas(StoreRow store)
+    {
+        var present = store.Planned().Count();
+        var possible = Math.Min(store.WantedReplicas, present + TargetsFor(store).Count);
+
+        // Two replicas need both their members, so a second one alone would make an outage more likely.
+        return possible == 2 ? present : possible;
+    }
+
     /// <summary>Adds or removes replicas until the store has the wanted number. Returns false if too few members can take one.</summary>
     public bool Resize(StoreRow store)
     {
@@ -161,7 +185,7 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
     public void Rebalance()
     {
         var stores = state.LiveStores().Where(CanChange).ToList();
-        stores.ForEach(store => Resize(store));
+        stores.FindAll(store => ReachableReplicas(store) != store.Planned().Count()).ForEach(store => Resize(store));
         stores.ForEach(SpreadOverZones);
         while (TryEvenReplicas(stores))
         {
@@ -203,7 +227,7 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
         }
         else if (to != 0)
         {
-            store.Replicas.Add(NewReplica(to));
+            store.Replicas.Add(NewReplica(to, observed.SizeOf(store)));
         }
 
         if (store.LeaderHost == from)
@@ -213,19 +237,13 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
 
         _moves.Add(new(store.Name, from, to));
         _counts = null;
+        _arriving = null;
     }
 
     /// <summary>Lists why members cannot take a replica, in parentheses; empty if nothing prevents any.</summary>
-    public string Obstacles(StoreRow? store)
-    {
-        var reasons = state.Members
-            .Select(row => (row.Name, Reason: WhyNoTarget(row) ?? (store is null ? null : WhyNotFor(store, row))))
-            .Where(static member => member.Reason is not null)
-            .Select(static member => $"{(member.Name.Length > 0 ? member.Name : "a new member")} {member.Reason}").ToList();
-        return reasons.Count == 0 ? "" : $" ({string.Join("; ", reasons)})";
-    }
+    public string Obstacles(StoreRow store) => Obstacles(row => WhyNotFor(store, row));
 
-    private static ReplicaRow NewReplica(ulong host) => new() { Id = RandomId.New(), Host = host };
+    private static ReplicaRow NewReplica(ulong host, long bytes) => new() { Id = RandomId.New(), Host = host, PlannedBytes = bytes };
 
     private static string? WhyNoHost(MemberRow row) => row switch
     {
@@ -238,9 +256,28 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
         _ => null,
     };
 
-    private static string? WhyNotFor(StoreRow store, MemberRow row) => store.ReplicaOn(row.Id)?.Phase switch
+    private string Obstacles(Func<MemberRow, string?> whyNot)
     {
-        null or ReplicaPhase.Replaced => null,
+        var reasons = state.Members
+            .Select(row => (row.Name, Reason: WhyNoTarget(row) ?? whyNot(row)))
+            .Where(static member => member.Reason is not null)
+            .Select(static member => $"{(member.Name.Length > 0 ? member.Name : "a new member")} {member.Reason}").ToList();
+        return reasons.Count == 0 ? "" : $" ({string.Join("; ", reasons)})";
+    }
+
+    private string? WhyTooSmall(MemberRow row, long sizeBytes, long freedBytes = 0)
+    {
+        _arriving ??= state.Stores.SelectMany(static store => store.Replicas).Where(observed.IsArriving)
+            .ToLookup(static replica => replica.Host, static replica => replica.PlannedBytes);
+        var disk = observed.ReportOf(row.Id)?.Headroom;
+        var fits = disk is null || disk.ToReceive([sizeBytes, .. _arriving[row.Id]]) <= disk.SpareBytes + disk.ToStore(freedBytes);
+        return fits ? null : "has too little disk space for the transfer";
+    }
+
+    private string? WhyNotFor(StoreRow store, MemberRow row) => store.ReplicaOn(row.Id)?.Phase switch
+    {
+        null => WhyTooSmall(row, observed.SizeOf(store)),
+        ReplicaPhase.Replaced => null,
         ReplicaPhase.Leaving => "is still removing its earlier one",
         _ => "has one already",
     };
@@ -291,7 +328,7 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
                 // Spreading the moves over the stores lets more of them run concurrently.
                 var movable = stores
                     .Where(store => store.ReplicaOn(source.Id) is { Phase: ReplicaPhase.Serving } && store.ReplicaOn(target.Id) is null)
-                    .Where(store => ZoneGain(store, source.Id, target.Id) >= 0);
+                    .Where(store => ZoneGain(store, source.Id, target.Id) >= 0 && WhyNotFor(store, target) is null);
                 if (movable.MinBy(static store => store.Replicas.Count - store.WantedReplicas) is { } chosen)
                 {
                     Plan(chosen, source.Id, target.Id);

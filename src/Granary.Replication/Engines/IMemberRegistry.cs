@@ -24,6 +24,9 @@ public interface IMemberRegistry
     /// <returns>The member, with its existing ID or a new one.</returns>
     Task<RegisteredMember> Join(RegisteredMember member);
 
+    /// <summary>Whether this member is not ready yet, because it lacks its vote. It gets that once its replica follows the log.</summary>
+    Task<bool> AwaitsVote() => Task.FromResult(false);
+
     /// <summary>Adds a member that has not started yet.</summary>
     /// <param name="peerUrls">The member's peer URLs.</param>
     /// <param name="maxLearners">The limit on learners if the member is one; otherwise null.</param>

@@ -20,10 +20,10 @@ internal sealed class ClientCertificates(TlsOptions options, CertificateFiles fi
     /// <summary>Returns why a client is rejected, or null.</summary>
     /// <param name="certificate">The client's certificate, if it sent one.</param>
     /// <param name="built">The chain that the handshake built with <see cref="Policy"/>.</param>
-    /// <param name="authority">The trusted CA at which its chain ends.</param>
-    public string? Error(X509Certificate2? certificate, X509Chain? built, out X509Certificate2? authority)
+    /// <param name="verified">The chain from the certificate to the trusted CA; empty if the client is rejected.</param>
+    public string? Error(X509Certificate2? certificate, X509Chain? built, out X509Certificate2[] verified)
     {
-        authority = null;
+        verified = [];
         if (certificate is null || built is null)
         {
             return "the client sent no certificate";
@@ -40,7 +40,7 @@ internal sealed class ClientCertificates(TlsOptions options, CertificateFiles fi
         if (error is null)
         {
             intermediates?.Add(chain);
-            authority = chain[^1];
+            verified = chain;
         }
 
         return error;

@@ -36,6 +36,9 @@ internal sealed class HandshakeAttempt(EndPoint? remote)
     /// <summary>The named store's own CA that has verified the client, in DER; null if the server's CAs applied.</summary>
     public byte[]? StoreAuthority { get; set; }
 
+    /// <summary>The keys in the client's verified chain, except those of the CAs that the handshake has trusted.</summary>
+    public string[] ChainKeys { get; set; } = [];
+
     /// <summary>Routes the exception of a failed handshake to <see cref="Current"/>. Kestrel catches it, and exposes it only in a debug message.</summary>
     public static void CaptureFailures(ILoggingBuilder logging) =>
         logging.AddProvider(new FailureCapture()).AddFilter<FailureCapture>(category: null, LogLevel.None).AddFilter<FailureCapture>(KestrelCategory, LogLevel.Debug);

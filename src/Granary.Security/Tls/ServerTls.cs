@@ -62,10 +62,14 @@ internal sealed partial class ServerTls
         return _current.Files.Authorities;
     }
 
+    /// <summary>Whether one of the server's CAs has this <see cref="StoreAuthorities.KeyOf"/>.</summary>
+    public bool HasAuthority(string key) => _current.Keys.Contains(key);
+
     private SslServerAuthenticationOptions CreateOptions(HandshakeAttempt attempt, X509Certificate2Collection? ofStore)
     {
         ReloadIfDue();
-        var (files, clients) = ofStore is null ? _current : MaterialOf(ofStore);
+        var material = ofStore is null ? _current : MaterialOf(ofStore);
+        var (files, clients) = material;
         var options = new SslServerAuthenticationOptions
         {
             ServerCertificateContext = files.Server,
@@ -84,8 +88,9 @@ internal sealed partial class ServerTls
             options.CertificateChainPolicy = clients.Policy;
             options.RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
             {
-                var error = clients.Error(certificate as X509Certificate2, chain, out var authority);
-                attempt.StoreAuthority = ofStore is null ? null : authority?.RawData;
+                var error = clients.Error(certificate as X509Certificate2, chain, out var verified);
+                attempt.StoreAuthority = ofStore is null ? null : verified.LastOrDefault()?.RawData;
+                attempt.ChainKeys = [.. verified.Select(StoreAuthorities.KeyOf).Where(key => !material.Keys.Contains(key))];
                 var hint = error is null || ofStore is null ? null : " (the store has its own CAs)";
                 return attempt.Accepts(certificate as X509Certificate2, error is null ? null : error + hint);
             };
@@ -152,6 +157,8 @@ internal sealed partial class ServerTls
     private sealed record Material(CertificateFiles Files, ClientCertificates? Clients)
     {
         public ConditionalWeakTable<X509Certificate2Collection, Material> OfStores { get; } = [];
+
+        public HashSet<string> Keys { get; } = [.. Files.Authorities?.Select(StoreAuthorities.KeyOf) ?? []];
     }
 
     private static partial class Log

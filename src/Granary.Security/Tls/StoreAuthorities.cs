@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Granary.Security.Trust;
 using Granary.Settings;
@@ -7,6 +8,8 @@ namespace Granary.Security.Tls;
 /// <summary>Reads and validates the CAs that a named store trusts instead of the server's.</summary>
 internal static class StoreAuthorities
 {
+    public const string ServerFile = "the server's --trusted-ca-file";
+
     // Every change of the catalog replicates the CAs of all stores.
     private const int MaxBytes = 8 << 10;
 
@@ -26,7 +29,7 @@ internal static class StoreAuthorities
         return authorities;
     });
 
-    /// <exception cref="System.Security.Cryptography.CryptographicException">One is not a certificate.</exception>
+    /// <exception cref="CryptographicException">One is not a certificate.</exception>
     public static X509Certificate2Collection Load(IEnumerable<ReadOnlyMemory<byte>> encoded) =>
         [.. encoded.Select(static der => X509CertificateLoader.LoadCertificate(der.Span))];
 
@@ -49,26 +52,19 @@ internal static class StoreAuthorities
         }
     }
 
-    /// <summary>Refuses CAs whose clients the server would admit too, or that would admit the server's clients.</summary>
-    /// <exception cref="FormatException">One is a CA of the server, or is above or below one.</exception>
-    public static void CheckIndependent(X509Certificate2Collection authorities, X509Certificate2Collection ofServer)
-    {
-        if (FindOverlap(authorities, ofServer) is { } overlap)
-        {
-            throw new FormatException($"{overlap}: give the store a root CA of its own");
-        }
-    }
+    /// <summary>Identifies a CA, also after its certificate has been renewed or cross-signed.</summary>
+    public static string KeyOf(X509Certificate2 certificate) => Convert.ToHexString(SHA256.HashData(certificate.GetPublicKey()));
 
-    /// <summary>Describes a CA that is one of the server's, or is above or below one. Returns null if there is none.</summary>
-    public static string? FindOverlap(X509Certificate2Collection authorities, X509Certificate2Collection ofServer)
+    /// <summary>Describes a CA that is one of the others, or is above or below one. Returns null if there is none.</summary>
+    /// <param name="owner">What trusts the others, in words.</param>
+    public static string? FindOverlap(X509Certificate2Collection authorities, X509Certificate2Collection others, string owner)
     {
-        X509Certificate2Collection all = [.. authorities, .. ofServer];
+        X509Certificate2Collection all = [.. authorities, .. others];
         foreach (var own in authorities)
         {
-            if (ofServer.FirstOrDefault(other => DescendsFrom(own, other, all) || DescendsFrom(other, own, all)) is { } related)
+            if (others.FirstOrDefault(other => DescendsFrom(own, other, all) || DescendsFrom(other, own, all)) is { } related)
             {
-                return $"{own.Subject} is in one chain with {related.Subject} of the server's --trusted-ca-file, so the same clients "
-                    + "could open both this store and others";
+                return $"{own.Subject} is in one chain with {related.Subject} of {owner}, so one CA could issue the clients of both";
             }
         }
 

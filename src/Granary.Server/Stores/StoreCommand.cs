@@ -58,6 +58,7 @@ internal static class StoreCommand
             else
             {
                 listed.Stores.ToList().ForEach(StoreReport.PrintDetails);
+                StoreReport.Warn(listed.Members.Where(static member => member.Outdated));
             }
         });
     }
@@ -80,7 +81,7 @@ internal static class StoreCommand
             StoreReport.PrintDetails(store);
             if (settings.HasQuotaBytes || settings.HasReplicas)
             {
-                await session.WarnOfHosts(store, cancellationToken);
+                await session.WarnOfHosts(store.Name, store.Replicas, cancellationToken);
             }
         });
     }
@@ -105,6 +106,7 @@ internal static class StoreCommand
             Console.WriteLine(kept is { } until
                 ? $"The store {store.Name} is deleted. Until {StoreReport.Time(until)}, `granary store undelete {store.Name}` restores it."
                 : $"The store {store.Name} and its data are deleted.");
+            await session.WarnOfHosts(store.Name, replicas: [], cancellationToken);
         });
     }
 

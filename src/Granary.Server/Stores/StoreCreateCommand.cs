@@ -47,7 +47,7 @@ internal static class StoreCreateCommand
                 await session.WarnIfOpen(cancellationToken);
             }
 
-            await session.WarnOfHosts(store, cancellationToken);
+            await session.WarnOfHosts(store.Name, store.Replicas, cancellationToken);
             if (parsed.GetValue(json))
             {
                 Reports.PrintJson(store);

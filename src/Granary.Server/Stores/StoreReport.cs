@@ -39,6 +39,9 @@ internal static class StoreReport
         }
     }
 
+    public static void Warn(IEnumerable<StoreMember> members) =>
+        Reports.Warn(members.SelectMany(static member => member.Warnings.Select(text => $"member {Reports.Name(member.Name)}: {text}")));
+
     public static void PrintDetails(StoreStatus store)
     {
         var settings = store.Settings;

@@ -112,14 +112,13 @@ internal sealed class StoreSession(IReadOnlyList<EndpointOptions> endpoints, Tim
         }
     }
 
-    /// <summary>Prints the warnings of the members that have a store's replicas.</summary>
-    public async Task WarnOfHosts(StoreStatus store, CancellationToken cancellationToken)
+    /// <summary>Prints the warnings of the members that have these replicas, and of those that lack a change of access.</summary>
+    public async Task WarnOfHosts(string store, IEnumerable<StoreReplica> replicas, CancellationToken cancellationToken)
     {
         try
         {
-            var listed = await Call(admin => admin.ListAsync(store.Name, includeDeleted: false, cancellationToken));
-            var hosts = listed.Members.Where(member => store.Replicas.Any(replica => replica.Member == member.Name));
-            Reports.Warn(hosts.SelectMany(static host => host.Warnings.Select(text => $"member {Reports.Name(host.Name)}: {text}")));
+            var listed = await Call(admin => admin.ListAsync(store, includeDeleted: false, cancellationToken));
+            StoreReport.Warn(listed.Members.Where(member => member.Outdated || replicas.Any(replica => replica.Member == member.Name)));
         }
         catch (GranaryException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -78,12 +78,19 @@ public abstract class StoreTest : GroupTest
         Retried(async () => await Admin.StoreMoveAsync(new() { Name = store, From = from.MemberName, To = to.MemberName }, Call));
 
     /// <summary>Returns the first member that logs a matching line from now on.</summary>
-    protected Task<Server> WhenLogged(string pattern)
+    protected Task<Server> WhenLogged(string pattern, Action? then = null)
     {
         var logged = new TaskCompletionSource<Server>(TaskCreationOptions.RunContinuationsAsynchronously);
         foreach (var member in Members)
         {
-            member.OnLogLine = line => _ = Regex.IsMatch(line, pattern) && logged.TrySetResult(member);
+            member.OnLogLine = line =>
+            {
+                if (!logged.Task.IsCompleted && Regex.IsMatch(line, pattern))
+                {
+                    then?.Invoke();
+                    logged.TrySetResult(member);
+                }
+            };
         }
 
         return logged.Task;

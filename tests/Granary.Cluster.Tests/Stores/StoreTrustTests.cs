@@ -115,12 +115,8 @@ public sealed class StoreTrustTests : StoreTest
             return ["-cert", certificate, "-key", key];
         }
 
-        async Task<string> Request(string store, string version, string[] more)
-        {
-            var endpoint = store == Default ? Members[0].Endpoint : Stores.EndpointOf(store, Members[0]);
-            var client = Tool.Start(Needs.Use(Need.OpenSsl), ["s_client", "-connect", endpoint, "-ign_eof", version, .. more]);
-            return (await Tool.End(client, Cancellation, "GET /version HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")).Output;
-        }
+        Task<string> Request(string store, string version, string[] more) =>
+            GetVersion(store == Default ? Members[0].Endpoint : Stores.EndpointOf(store, Members[0]), [version, .. more]);
     }
 
     [Fact]
@@ -179,6 +175,75 @@ public sealed class StoreTrustTests : StoreTest
         await Logs(Members[0], "store b: its CA CN=ca is in one chain with CN=ca of the server's --trusted-ca-file");
         Assert.Contains("Remove that CA from this member's file", Members[0].Log);
         Assert.DoesNotContain("store a: its CA", Members[0].Log);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.OpenSsl)]
+    public async Task A_CA_far_below_a_root_opens_only_its_own_store()
+    {
+        await StartWithTls(members: 1);
+        var ofA = NewAuthority("a");
+        await Declare("a", "--trusted-ca-file", ofA.CertificateFile);
+        Assert.Contains("shares a CA with a", (await Declare("b", "--trusted-ca-file", ofA.CertificateFile)).Output);
+        (string Endpoint, Authority Root)[] victims = [(Members[0].Endpoint, _server), (Stores.EndpointOf("a", Members[0]), ofA)];
+        foreach (var (endpoint, root) in victims)
+        {
+            var middle = new Authority(Home, "middle", above: root);
+            var low = new Authority(Home, "low", above: middle);
+            var (certificate, key) = low.Issue("tenant");
+            var chain = Path.Combine(Home, "chain.pem");
+            await File.WriteAllTextAsync(chain, $"{await TextOf(low)}\n{await TextOf(middle)}", Cancellation);
+            string[] client = ["-cert", certificate, "-key", key, "-cert_chain", chain];
+            Assert.Contains("200 OK", await GetVersion(endpoint, client));
+
+            Assert.Contains("a root CA of its own", (await Run("set", "b", "--trusted-ca-file", middle.CertificateFile)).Error);
+            await Declare("b", "--trusted-ca-file", low.CertificateFile);
+            Assert.Contains("200 OK", await GetVersion(Stores.EndpointOf("b", Members[0]), client));
+            Assert.Contains("from a CA of another store", await GetVersion(endpoint, client));
+        }
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_change_of_access_is_validated_and_names_the_members_that_have_not_confirmed_it()
+    {
+        await StartWithTls(members: 3);
+        await Declare("a", "--allow-client=tenant");
+        var admin = new StoreAdmin.StoreAdminClient(Connect(UrlsOf(Default, Members[0])[0], _server));
+        var opening = new StoreSetRequest { Name = "a", Settings = new() { Clients = new() } };
+        await AssertFails(admin.StoreSetAsync(opening, Call), StatusCode.FailedPrecondition, "would be open to all");
+        Assert.DoesNotContain("not confirmed", (await Declare("a", "--allow-client=second")).All);
+
+        await Members[2].Stop(Cancellation);
+        Assert.DoesNotContain("not confirmed", (await Run("list")).All);
+        string[][] commands = [["set", "a", "--allow-client=third"], ["list"], ["list", "a"], ["delete", "a", "--yes"]];
+        foreach (var command in commands)
+        {
+            Assert.Matches($"{Members[2].MemberName}.* has not confirmed", (await Run(command)).All);
+        }
+
+        await Members[2].StartAgain(Cancellation);
+        Assert.DoesNotContain("not confirmed", (await Run("list")).All);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task With_mixed_listeners_the_endpoint_of_a_store_has_the_scheme_of_its_port()
+    {
+        var member = NewGroup().Prepare(1)[0];
+        var (certificate, key) = new Authority(Home, "ca").Issue("server");
+        var secure = $"https://127.0.0.1:{Stores.PortOf("unused")}";
+        string[] flags = [$"--listen-client-urls={member.Address},{secure}", $"--cert-file={certificate}", $"--key-file={key}"];
+        Array.ForEach(flags, Stores.Prepare(member).Flags.Add);
+        await member.StartAgain(Cancellation);
+        Assert.Equal([$"https://{Stores.EndpointOf("a", member)}"], (await Create("a")).Endpoints);
+    }
+
+    private static async Task<string> GetVersion(string endpoint, string[] options)
+    {
+        var client = Tool.Start(Needs.Use(Need.OpenSsl), ["s_client", "-connect", endpoint, "-ign_eof", .. options]);
+        return (await Tool.End(client, Cancellation, "GET /version HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")).Output;
     }
 
     private static Task<string> TextOf(Authority authority) => File.ReadAllTextAsync(authority.CertificateFile, Cancellation);

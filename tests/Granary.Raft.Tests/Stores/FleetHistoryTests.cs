@@ -18,16 +18,19 @@ public sealed class FleetHistoryTests
     [Fact]
     public void No_command_costs_a_store_its_data_or_its_quorum_and_every_condition_is_true()
     {
-        for (var history = 0; history < Tier.Count(quick: 40, full: 3000); history++)
+        for (var history = 0; history < Tier.Count(quick: 25, full: 1500); history++)
         {
             _fleet = new SimulatedFleet();
             _fleet.AddMembersIn(_random.GetItems(["a", "b", "c", ""], _random.Next(2, 8)));
             _fleet.CreateStores(3, replicas: 3);
-            for (var step = 0; step < 200 && _fleet.State.Stores.Count > 0; step++)
+            _fleet.State.Stores.ToList().ForEach(store => _fleet.Sizes[store.Id] = _random.Next(100));
+            _fleet.State.Members.ToList().ForEach(member => _fleet.Disks[member.Id] = _fleet.UsedOn(member.Id) + _random.Next(500));
+            for (var step = 0; step < 400 && _fleet.State.Stores.Count > 0; step++)
             {
                 Step();
                 Assert.All(_fleet.State.Stores, CheckCopies);
                 Assert.All(_fleet.Health, CheckCondition);
+                Assert.All(_fleet.Disks, disk => Assert.InRange(_fleet.UsedOn(disk.Key), 0, disk.Value));
             }
 
             // Each change has completed, or a command that waits for it would end.
@@ -58,7 +61,7 @@ public sealed class FleetHistoryTests
     {
         var member = Pick(_fleet.State.Members);
         var store = Pick(_fleet.State.Stores);
-        switch (_random.Next(40))
+        switch (_random.Next(70))
         {
             case < 3:
                 _fleet.Down[member.Id] = _random.Next(2) * SimulatedFleet.RepairDelay;
@@ -85,6 +88,9 @@ public sealed class FleetHistoryTests
             case < 25:
                 KeepingQuorums(() => IsAccepted(Command(store, member)));
                 break;
+            case 25 when store.Replicas.FirstOrDefault(static replica => replica.Phase == ReplicaPhase.Joining) is { } target:
+                _fleet.Damaged.Add(target.Id);
+                break;
             default:
                 KeepingQuorums(() => _fleet.Step(Pick(store.Replicas).Host));
                 break;
@@ -93,7 +99,7 @@ public sealed class FleetHistoryTests
 
     private Action Command(StoreRow store, MemberRow member) => _random.Next(12) switch
     {
-        < 3 => () => _fleet.Move(store.Name, member.Name, Pick(_fleet.State.Members).Name),
+        < 3 => () => Move(store, member, Pick(_fleet.State.Members)),
         3 => () => _fleet.Drain(member.Name),
         4 or 5 => () => _fleet.Edit(edit => edit.Member(member.Name).IsDrained = false),
         6 => () => Assert.True(IsAccepted(() => _fleet.Rebalance())),
@@ -105,12 +111,26 @@ public sealed class FleetHistoryTests
         _ => () => _fleet.Edit(edit => edit.State.RemoveMember(member.Id)),
     };
 
+    private void Move(StoreRow store, MemberRow from, MemberRow to)
+    {
+        _fleet.Move(store.Name, from.Name, to.Name);
+
+        // A replica that does not run can be rebuilt without a report of its disk. Only the check during the transfer applies then.
+        if (from.Id == to.Id && store.PlannedOn(to.Id) is { } rebuilt && !_fleet.Runs(rebuilt))
+        {
+            _fleet.Disks.Remove(to.Id);
+        }
+    }
+
     private void Repair()
     {
         var moves = _fleet.Repair();
         Assert.InRange(moves.Count, 0, RepairPlanner.MaxTransfers);
-        Assert.All(moves, move => Assert.True(move.From == 0 || _fleet.Down[move.From] >= SimulatedFleet.RepairDelay));
+        Assert.All(moves, move => Assert.True(move.From == 0 || IsOverdue(move)));
         Assert.All(moves, move => Assert.True(move.To != 0 && _fleet.HasQuorum(_fleet.State.FindStore(move.Store)!)));
+
+        bool IsOverdue(ReplicaMove move) => _fleet.Down.GetValueOrDefault(move.From) >= SimulatedFleet.RepairDelay
+            || _fleet.State.FindStore(move.Store)!.Replicas.Any(one => one.Host == move.From && _fleet.Damaged.Contains(one.Id));
     }
 
     private void KeepingQuorums(Action change)
@@ -118,8 +138,16 @@ public sealed class FleetHistoryTests
         // The replicas of a deleted store are closed, so no member knows of their damage.
         var before = _fleet.State.Stores.Where(_fleet.HasQuorum)
             .Where(store => !store.IsDeleted() || !store.Replicas.Any(replica => _fleet.Damaged.Contains(replica.Id))).ToList();
+
+        // The successor of a single voter is needed from its first vote on.
+        var safe = before.FindAll(store => store.IsReady && _fleet.SurvivesAnyTarget(store) && !IsSuccession(store));
         change();
-        Assert.All(before, store => Assert.True(_fleet.HasQuorum(_fleet.State.Stores.Single(after => after.Id == store.Id))));
+        Assert.All(before, store => Assert.True(_fleet.HasQuorum(After(store))));
+        Assert.All(safe, store => Assert.True(_fleet.SurvivesAnyTarget(After(store)), $"{store} became {After(store)}"));
+
+        StoreRow After(StoreRow store) => _fleet.State.Stores.Single(after => after.Id == store.Id);
+
+        bool IsSuccession(StoreRow store) => _fleet.VotersOf(store).Where(StoreRows.ServesClients).Union(store.Planned()).Count() <= 2;
     }
 
     private void CheckCopies(StoreRow store)

@@ -11,6 +11,8 @@ internal sealed class SimulatedFleet
     public static readonly TimeSpan RepairDelay = TimeSpan.FromMinutes(10);
 
     private readonly HashSet<ulong> _voting = [];
+    private readonly HashSet<ulong> _received = [];
+    private readonly HashSet<ulong> _loaded = [];
     private ulong _lastMember;
     private ulong _storeCount;
 
@@ -21,6 +23,11 @@ internal sealed class SimulatedFleet
 
     /// <summary>The replicas that cannot open.</summary>
     public HashSet<ulong> Damaged { get; } = [];
+
+    /// <summary>The sizes of members' disks and of stores, in one unit. By default, a disk has no limit and a store no size.</summary>
+    public Dictionary<ulong, long> Disks { get; } = [];
+
+    public Dictionary<ulong, long> Sizes { get; } = [];
 
     /// <summary>Changes the report of a member's replica.</summary>
     public Action<ulong, ReplicaReport>? Distort { get; set; }
@@ -43,10 +50,11 @@ internal sealed class SimulatedFleet
     public void Create(int replicas, ulong founderHost)
     {
         var name = $"s{_storeCount++}";
-        var founder = new ReplicaRow { Id = _storeCount, Host = founderHost, HasDirectory = true };
+        var founder = new ReplicaRow { Id = _storeCount << 32, Host = founderHost, HasDirectory = true };
         var store = new StoreRow { Id = _storeCount, Name = name, WantedReplicas = replicas, Replicas = { founder } };
         Edit(edit => edit.Create(store, isCountExact: false));
         _voting.Add(founder.Id);
+        _loaded.Add(founder.Id);
     }
 
     public void CreateStores(int count, int replicas)
@@ -87,6 +95,18 @@ internal sealed class SimulatedFleet
 
     public bool HasQuorum(StoreRow store) => AreQuorum(VotersOf(store));
 
+    /// <summary>Whether the store would keep its quorum if any one joining replica failed now.</summary>
+    public bool SurvivesAnyTarget(StoreRow store)
+    {
+        var voters = VotersOf(store);
+        var lost = voters.Exists(replica => replica.Phase == ReplicaPhase.Joining && Runs(replica)) ? 1 : 0;
+        return 2 * (voters.Count(Runs) - lost) > voters.Count;
+    }
+
+    /// <summary>A snapshot takes its size twice while it is loaded.</summary>
+    public long UsedOn(ulong host) => State.Stores.Sum(store => store.Replicas.Where(replica => replica.Host == host)
+        .Sum(replica => Sizes.GetValueOrDefault(store.Id) * (_loaded.Contains(replica.Id) ? 1 : _received.Contains(replica.Id) ? 2 : 0)));
+
     /// <summary>Lets a member's replica of each store take one step.</summary>
     public void Step(ulong host) => Edit(edit =>
     {
@@ -102,7 +122,7 @@ internal sealed class SimulatedFleet
     /// <summary>Takes steps until there is none.</summary>
     public void Settle()
     {
-        for (var idle = 0; idle < 2;)
+        for (var idle = 0; idle < 8;)
         {
             var before = State;
             State.Stores.SelectMany(static store => store.Replicas).Select(static one => one.Host).Distinct().ToList().ForEach(Step);
@@ -125,24 +145,51 @@ internal sealed class SimulatedFleet
         }
         else if (replica.Phase == ReplicaPhase.Joining && HasQuorum(store) && Runs(replica))
         {
-            replica.Phase = _voting.Add(replica.Id) ? ReplicaPhase.Joining : ReplicaPhase.Serving;
+            var isComplete = !_received.Add(replica.Id) && !_loaded.Add(replica.Id) && _voting.Contains(replica.Id);
+            replica.Phase = isComplete ? ReplicaPhase.Serving : ReplicaPhase.Joining;
         }
         else if (replica.Phase == ReplicaPhase.Leaving && HasQuorum(store) && AreQuorum([.. VotersOf(store).Except([replica])])
             && !_voting.Remove(replica.Id))
         {
             store.Replicas.Remove(replica);
         }
+
+        if (!store.IsForced && HasQuorum(store) && VotersOf(store).First(Runs).Id == replica.Id)
+        {
+            AlignVotes(store);
+        }
     }
 
-    private MemberObservations Observe()
+    // A withdrawal is a step of its own, so that the candidate can fail before it gets the vote.
+    private void AlignVotes(StoreRow store)
     {
-        var hosts = State.Members.Where(row => !Down.ContainsKey(row.Id)).ToDictionary(static row => row.Id, static _ => new HostReport());
+        while (VoteOrder.Next([.. store.Replicas.Select(HolderOf).Where(IsListed)]) is { } next && !_voting.Remove(next.Id))
+        {
+            _voting.Add(next.Id);
+        }
+
+        VoteHolder HolderOf(ReplicaRow replica)
+        {
+            var votes = _voting.Contains(replica.Id);
+            var isFit = Runs(replica) && (votes || (_loaded.Contains(replica.Id) && replica.Phase != ReplicaPhase.Leaving));
+            return new VoteHolder(replica.Id, votes, isFit, replica.IsDispensable());
+        }
+
+        bool IsListed(VoteHolder holder) => holder.Votes || holder.IsFit || store.ExpectedVoters().Any(one => one.Id == holder.Id);
+    }
+
+    private HostReport ReportOf(MemberRow row) =>
+        new() { Headroom = Disks.TryGetValue(row.Id, out var size) ? new() { SpareBytes = size - UsedOn(row.Id) } : null };
+
+    public MemberObservations Observe()
+    {
+        var hosts = State.Members.Where(row => !Down.ContainsKey(row.Id)).ToDictionary(static row => row.Id, ReportOf);
         foreach (var store in State.LiveStores())
         {
             var leader = HasQuorum(store) ? VotersOf(store).First(Runs) : null;
             foreach (var replica in store.Replicas.DistinctBy(static one => one.Host).Where(one => hosts.ContainsKey(one.Host)))
             {
-                var isOpen = Runs(replica) && _voting.Contains(replica.Id);
+                var isOpen = Runs(replica) && _loaded.Contains(replica.Id);
                 var report = new ReplicaReport
                 {
                     Id = replica.Id,
@@ -151,12 +198,18 @@ internal sealed class SimulatedFleet
                     IsLagging = leader is null,
                     Revision = isOpen ? 100 + (long)replica.Host : 0,
                     Error = Damaged.Contains(replica.Id) ? "damaged" : "",
+                    RetainedBytes = isOpen ? Sizes.GetValueOrDefault(store.Id) : 0,
+                    CommitIndex = isOpen ? 1 : 0,
+                    Voters = { isOpen ? VotersOf(store).Select(static voter => voter.Id) : [] },
                 };
                 Distort?.Invoke(replica.Host, report);
                 hosts[replica.Host].Replicas.Add(report);
             }
         }
 
-        return new MemberObservations(hosts) { Downtimes = Down };
+        var failing = State.Stores.SelectMany(static store => store.Replicas)
+            .Where(replica => replica.Phase == ReplicaPhase.Joining && Damaged.Contains(replica.Id))
+            .Select(static replica => KeyValuePair.Create(replica.Id, RepairDelay));
+        return new MemberObservations(hosts) { Downtimes = Down.Concat(failing).ToDictionary() };
     }
 }

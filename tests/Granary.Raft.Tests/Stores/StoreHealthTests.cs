@@ -2,7 +2,6 @@ using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
-using Microsoft.Extensions.Time.Testing;
 using Reason = Granary.Protos.Admin.StoreCondition.Types.Reason;
 using State = Granary.Protos.Admin.StoreStatus.Types.State;
 
@@ -43,12 +42,12 @@ public sealed class StoreHealthTests
             new() { MaxRequestsPerSecond = 1 },
             new() { MaxBytesPerSecond = 1 },
         ];
-        Assert.All(rows, row => _fleet.Edit(edit => edit.RequireSupported(row)));
+        Assert.All(rows, row => _fleet.Edit(edit => edit.State.RequireSupported(row)));
         _fleet.State.Version = ClusterVersion.NamedStores;
-        _fleet.Edit(static edit => edit.RequireSupported(new StoreRow()));
+        _fleet.Edit(static edit => edit.State.RequireSupported(new StoreRow()));
         foreach (var row in rows)
         {
-            var refusal = Assert.Throws<Mvcc.Errors.EtcdException>(() => _fleet.Edit(edit => edit.Create(row, isCountExact: false)));
+            var refusal = Assert.Throws<Mvcc.Errors.EtcdException>(() => _fleet.State.RequireSupported(row));
             Assert.Contains("need cluster version 5", refusal.Message, StringComparison.Ordinal);
         }
     }
@@ -131,19 +130,39 @@ public sealed class StoreHealthTests
     }
 
     [Fact]
-    public void Downtime_excludes_the_observers_own_outages_and_restarts_with_each_response()
+    public void Repair_skips_a_small_disk_and_tries_each_other_target_before_one_that_has_failed()
     {
-        var clock = new FakeTimeProvider();
-        var downtimes = new MemberDowntimes(clock);
-        Assert.Equal([0, 5, 5, 5, 10], (double[])[After(5), After(5), After(600), After(5, hasLeader: false), After(5)]);
-        downtimes.Record([], hasLeader: true);
-        Assert.Equal(0, After(5));
-
-        double After(int seconds, bool hasLeader = true)
+        _fleet.AddMembers(7);
+        _fleet.CreateStores(1, replicas: 3);
+        _fleet.Sizes[_fleet.First.Id] = 100;
+        _fleet.Disks[4] = 199;
+        _fleet.Down[3] = SimulatedFleet.RepairDelay;
+        foreach (var target in (ulong[])[5, 6, 7, 5])
         {
-            clock.Advance(TimeSpan.FromSeconds(seconds));
-            return downtimes.Record([1], hasLeader)[1].TotalSeconds;
+            Assert.Equal(target, Assert.Single(_fleet.Repair()).To);
+            _fleet.Damaged.Add(_fleet.First.PlannedOn(target)!.Id);
+            _fleet.Settle();
         }
+
+        _fleet.Damaged.Clear();
+        _fleet.Settle();
+        Assert.Equal(State.Ready, _fleet.Health.Single().State);
+        Assert.Empty(_fleet.First.FailedTargets);
+    }
+
+    [Fact]
+    public void A_move_of_a_replica_that_the_quorum_needs_is_blocked_until_the_failed_one_is_drained()
+    {
+        _fleet.AddMembers(4);
+        _fleet.CreateStores(1, replicas: 3);
+        _fleet.Down[3] = TimeSpan.Zero;
+        _fleet.Move("s0", "m2", "m4");
+        _fleet.Settle();
+        Assert.True(_fleet.Health.Single().Condition.Blocked);
+        Assert.Contains("granary store drain m3", _fleet.Health.Single().Condition.NextStep);
+        _fleet.Drain("m3");
+        _fleet.Settle();
+        Assert.Equal(State.Ready, _fleet.Health.Single().State);
     }
 
     private void LoseOneOfSix(TimeSpan downtime)

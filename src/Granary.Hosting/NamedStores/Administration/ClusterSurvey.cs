@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Hosting.NamedStores.Routing;
 using Granary.Protos.Admin;
 using Granary.Replication.Raft.Cluster;
@@ -9,6 +10,9 @@ namespace Granary.Hosting.NamedStores.Administration;
 /// <summary>The catalog, with what the members report about their replicas, ports and resources.</summary>
 internal sealed class ClusterSurvey(ClusterState state, MemberObservations observed)
 {
+    private const string Outdated =
+        "has not confirmed the last change of a store's access. If it runs, it may still admit the former clients: reconnect or stop it";
+
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(1);
 
     public ClusterState State => state;
@@ -16,6 +20,10 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
     public MemberObservations Observed => observed;
 
     private Dictionary<ulong, StoreHealth> Health => field ??= StoreHealth.Assess(state, observed);
+
+    private ILookup<ByteString, string> StoresByCa => field ??= state.LiveStores()
+        .SelectMany(static store => store.TrustedCas.Select(ca => (Ca: ca, store.Name)))
+        .ToLookup(static one => one.Ca, static one => one.Name);
 
     private IEnumerable<MemberRow> Hosts =>
         state.Members.Where(static row => !row.IsWitness).OrderBy(row => state.NameOf(row.Id), StringComparer.Ordinal);
@@ -27,6 +35,11 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
         await ((Task)catalog.Read(LeaderTimeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return new ClusterSurvey(catalog.State, await catalog.Survey(port, cancellationToken));
     }
+
+    public bool HasAuth(StoreRow store) =>
+        store.Replicas.Select(observed.ReportOf).MaxBy(static report => (report?.IsLeader, report?.Revision)) is { HasAuth: true };
+
+    public IEnumerable<string> OutdatedMembers() => observed.Outdated.Select(member => $"member {state.NameOf(member)} {Outdated}");
 
     public IEnumerable<string> ErrorsOfPort(int port) =>
         from host in Hosts
@@ -65,6 +78,7 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
         MaxReplicas = host.Hosting?.MaxStores ?? 0,
         Zone = host.Hosting?.Zone ?? "",
         Warnings = { WarningsOf(host) },
+        Outdated = observed.Outdated.Contains(host.Id),
     });
 
     public StoreStatus StatusOf(StoreRow store)
@@ -90,6 +104,12 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
         status.Load = LoadOf(store);
         status.State = Health[store.Id].State;
         status.Condition = Health[store.Id].Condition;
+        var sharing = store.TrustedCas.SelectMany(ca => StoresByCa[ca]).FirstOrDefault(other => other != store.Name);
+        if (sharing is not null && store.AllowedClients.Count == 0)
+        {
+            status.Condition.Warnings.Add($"it shares a CA with {sharing}, and admits that store's clients: --allow-client selects some");
+        }
+
         return status;
     }
 
@@ -108,8 +128,18 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
         };
     }
 
-    private string[] WarningsOf(MemberRow host) =>
-        QuotaWarnings.OfMember(state, host.Id, observed.ReportOf(host.Id)) is { } warning ? [warning] : [];
+    private IEnumerable<string> WarningsOf(MemberRow host)
+    {
+        if (observed.Outdated.Contains(host.Id))
+        {
+            yield return $"it {Outdated}";
+        }
+
+        if (QuotaWarnings.OfMember(state, host.Id, observed.ReportOf(host.Id)) is { } warning)
+        {
+            yield return warning;
+        }
+    }
 
     private StoreReplica StatusOf(ReplicaRow replica)
     {

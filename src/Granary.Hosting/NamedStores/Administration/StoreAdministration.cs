@@ -20,8 +20,8 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
     public async Task<StoreCreateResponse> Create(
         StoreCreateRequest request, ByteString? rootHash, bool isAuthEnabled, CancellationToken cancellationToken)
     {
-        var needsProtection = isAuthEnabled || environment.Options.Tls.RequiresClientCertificate;
-        var id = await new StoreCreation(environment, request, rootHash, needsProtection).Run(cancellationToken);
+        var validation = new StoreValidation(environment.Options, isAuthEnabled);
+        var id = await new StoreCreation(environment, request, rootHash, validation).Run(cancellationToken);
         var response = new StoreCreateResponse();
         for (var start = Stopwatch.GetTimestamp(); !request.DryRun; await Task.Delay(PollInterval, cancellationToken))
         {
@@ -63,22 +63,28 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
         };
     }
 
-    public async Task<StoreSetResponse> Set(StoreSetRequest request, CancellationToken cancellationToken)
+    public async Task<StoreSetResponse> Set(StoreSetRequest request, bool isAuthEnabled, CancellationToken cancellationToken)
     {
         var settings = request.Settings ?? new();
+        var validation = new StoreValidation(environment.Options, isAuthEnabled);
         var survey = await ClusterSurvey.Take(Catalog, settings.Port, cancellationToken);
-        var state = await Catalog.Change(survey.Observed, Edit, cancellationToken);
-        return new StoreSetResponse { Store = await StatusOf(state.FindStore(request.Name)!.Id, request.Name, cancellationToken) };
+        var changed = (await Catalog.Change(survey.Observed, Edit, cancellationToken)).FindStore(request.Name)!;
+        var status = await StatusOf(changed.Id, request.Name, cancellationToken);
+        if (validation.IsUnprotected(changed) && !survey.HasAuth(changed))
+        {
+            status.Condition.Warnings.Add("it is open to all clients of this cluster: pass --allow-client, or enable its authentication");
+        }
+
+        return new StoreSetResponse { Store = status };
 
         void Edit(CatalogEdit edit)
         {
             var store = edit.Store(request.Name);
-            var oldPort = store.Port;
+            var before = store.Clone();
             StoreRowSettings.Apply(settings, store, environment.Options);
-            edit.RequireSupported(store);
-            if (store.Port != oldPort)
+            validation.Check(edit.State, before, store, survey.HasAuth(store));
+            if (store.Port != before.Port)
             {
-                edit.RequireUnique(store);
                 survey.RequireFree(store.Port);
             }
 
@@ -94,6 +100,9 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
         var purgeAt = (DateTime.UtcNow + environment.Options.Stores.DeletedRetention).Ticks;
         ulong? id = null;
         await Catalog.Change(Edit, cancellationToken);
+
+        // Each member that responds has then closed the store to new clients.
+        await Catalog.Survey(port: 0, cancellationToken);
         return new StoreDeleteResponse { PurgeTime = request.Purge ? 0 : ClusterSurvey.UnixSeconds(purgeAt) };
 
         void Edit(CatalogEdit edit)
@@ -118,7 +127,7 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
             id ??= deleted.MaxBy(static store => store.PurgeAt)?.Id;
             var store = edit.State.Stores.FirstOrDefault(store => store.Id == id)
                 ?? throw CatalogErrors.NotFound($"there is no deleted store {CatalogErrors.Quoted(request.Name)}, or it has been purged");
-            edit.RequireUnique(store);
+            edit.State.RequireUnique(store);
             store.PurgeAt = 0;
         }
     }
@@ -169,7 +178,9 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
     private async Task<StoreStatus> StatusOf(ulong id, string name, CancellationToken cancellationToken)
     {
         var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
-        return survey.StatusOf(survey.State.FindStore(id) ?? throw CatalogErrors.NoStore(name));
+        var status = survey.StatusOf(survey.State.FindStore(id) ?? throw CatalogErrors.NoStore(name));
+        status.Condition.Warnings.Add(survey.OutdatedMembers());
+        return status;
     }
 
     private async Task<StoreMoveResponse> Plan(Action<CatalogEdit> plan, bool isDryRun, CancellationToken cancellationToken)

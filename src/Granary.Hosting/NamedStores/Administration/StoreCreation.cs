@@ -19,8 +19,8 @@ namespace Granary.Hosting.NamedStores.Administration;
 /// <summary>One request to create a store. This member builds the first replica, and only then adds the store to the catalog.</summary>
 /// <remarks>So a bad snapshot changes nothing, and no two members can ever found the same store.</remarks>
 /// <param name="rootHash">The hash of the root password; null for none.</param>
-/// <param name="needsProtection">Whether the store must not be open to every client by default.</param>
-internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateRequest request, ByteString? rootHash, bool needsProtection)
+internal sealed class StoreCreation(
+    StoreEnvironment environment, StoreCreateRequest request, ByteString? rootHash, StoreValidation validation)
 {
     // The default ports that are tried, if other programs use them.
     private const int MaxPortAttempts = 16;
@@ -30,6 +30,8 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
     private readonly StoreSettings _settings = request.Settings ?? new();
     private readonly StoreRow _row = StoreRowSettings.New(request.Name, request.Settings, environment.Options);
     private readonly HashSet<int> _busyPorts = [];
+    private bool _hasAuth;
+    private long _sizeBytes;
 
     private bool ChoosesPort => !_settings.HasPort && environment.Options.Stores.UrlPatterns.Count == 0;
 
@@ -78,8 +80,10 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
         }
 
         var current = await _catalog.Read();
-        new CatalogEdit(current.Cluster, MemberObservations.OfLeader(current)).RequireUnique(_row);
-        RequireProtection(hasAuth: _row.HasOrigin && !request.AuthDisabled);
+        _hasAuth = _row.HasOrigin && !request.AuthDisabled;
+        var upload = new FileInfo(_directories.UploadOf(request.UploadId));
+        _sizeBytes = upload.Exists ? upload.Length : 0;
+        Validate(current.Cluster, _row);
         if (request is { RefuseIfBackedUp: true, UploadId: 0 } && environment.Options.Backup.Url is { } backup)
         {
             await ForeignBackups.RequireNone(backup, _row.Name, current.Cluster, cancellationToken);
@@ -101,15 +105,7 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
         }
     }
 
-    private void RequireProtection(bool hasAuth)
-    {
-        if (needsProtection && !hasAuth && _row.AllowedClients.Count == 0 && _row.TrustedCas.Count == 0)
-        {
-            throw CatalogErrors.Refused(
-                "this cluster restricts its clients, but the new store would be open to all of them: " +
-                "pass --trusted-ca-file, --root-password-file or --allow-client, which may be '*'");
-        }
-    }
+    private void Validate(ClusterState state, StoreRow row) => validation.Check(state, before: null, row, _hasAuth);
 
     private void Add(CatalogEdit edit)
     {
@@ -127,7 +123,8 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
             throw CatalogErrors.Refused($"the clients of the store {other} may still use port {row.Port}: choose another");
         }
 
-        edit.Create(row, isCountExact: _settings.HasReplicas);
+        Validate(edit.State, row);
+        edit.Create(row, isCountExact: _settings.HasReplicas, _sizeBytes);
     }
 
     private int FreePort(ClusterState state)
@@ -177,7 +174,10 @@ internal sealed class StoreCreation(StoreEnvironment environment, StoreCreateReq
             }
 
             using var snapshot = SnapshotFile.Open(path);
-            RequireProtection(hasAuth: snapshot.IsAuthEnabled && !request.AuthDisabled);
+            _hasAuth &= snapshot.IsAuthEnabled;
+
+            // A concurrent request may have taken the port that was tried, and another one is then chosen.
+            Validate(_catalog.State, new StoreRow(_row) { Port = 0 });
             SnapshotLoad.Run(snapshot, store, request.BumpRevision, request.AuthDisabled, _ => RequireSpace(), cancellationToken);
         }
         catch (Exception exception) when (exception is SnapshotRefusedException or BoltDamagedException)

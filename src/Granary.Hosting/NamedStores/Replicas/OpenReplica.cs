@@ -71,7 +71,7 @@ internal sealed class OpenReplica : IAsyncDisposable
     /// <summary>Opens the engine and the replica. A new replica fetches its store here.</summary>
     public Task Open(CancellationToken cancellationToken) => OwnThread.Run(() => _store.Open(cancellationToken)).Unwrap();
 
-    /// <summary>Starts the services. It returns when the replica votes, has caught up, and has a leader.</summary>
+    /// <summary>Starts the services. It returns when the replica has caught up, and has a leader.</summary>
     public async Task Start(CancellationToken cancellationToken)
     {
         await Raft!.Member.Registered.WaitAsync(cancellationToken);

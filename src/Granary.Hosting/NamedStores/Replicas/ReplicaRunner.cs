@@ -97,7 +97,25 @@ internal sealed partial class ReplicaRunner : IReplicaHost
 
     public bool HasClients => Clients is { IsClosed: false };
 
+    // A store that is being created has no availability to protect, and is ready sooner if its replicas vote while they open.
+    public bool DeclinesVote => Own.Phase == ReplicaPhase.Leaving || (_row.IsReady && !IsFollowing);
+
+    public IEnumerable<ulong> ExpectedVoters => _row.ExpectedVoters().Select(static replica => replica.Id);
+
     private ReplicaRow Own => _row.Find(ReplicaId)!;
+
+    private bool LacksDiskSpace => _environment.Server.Disk.Capacity() != DiskCapacity.Writes;
+
+    private bool IsFollowing => _isServing && _open?.Raft is { Member.RaftLeader.IsReady: true } && !LacksDiskSpace;
+
+    public bool IsDispensable(ulong replica) => _row.Find(replica)?.IsDispensable() is true;
+
+    // An established replica replaces its own data, and its store may need it.
+    public bool HasSpaceToLoad(long bytes)
+    {
+        var disk = Own.ServesClients() ? null : _environment.Headroom();
+        return disk is null || disk.ToStore(bytes) <= disk.SpareBytes;
+    }
 
     public IEnumerable<string> PeerUrlsOf(ulong replica) => _catalog.State.Find(_row.Find(replica)?.Host ?? 0)?.PeerUrls ?? [];
 
@@ -157,7 +175,11 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             IsNeverCompacted = state is { CompactedRevision: <= 0 },
             IsMostlyHistory = storage?.Replica.Sizes is { } sizes && sizes.RetainedBytes > 4 * sizes.LiveBytes,
             IsCutOff = raft is { IsCutOff: true },
-            LacksDiskSpace = _environment.Server.Disk.Capacity() != DiskCapacity.Writes || storage?.Log.NoSpaceReason is not null,
+            LacksDiskSpace = LacksDiskSpace || storage?.Log.NoSpaceReason is not null,
+            CommitIndex = raft?.Member.Log.CommitIndex.Value ?? 0,
+            Voters = { raft?.Member.Log.Voters.Ids ?? [] },
+            RetainedBytes = storage?.Replica.Sizes.RetainedBytes ?? 0,
+            HasAuth = state is { Auth.IsEnabled: true },
             Alarms = { state?.Alarms.Select(static alarm => alarm.Alarm.ToString().ToUpperInvariant()).Distinct() ?? [] },
         };
     }

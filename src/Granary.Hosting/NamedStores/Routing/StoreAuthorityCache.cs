@@ -8,23 +8,12 @@ namespace Granary.Hosting.NamedStores.Routing;
 /// <summary>The parsed CAs of the stores that have their own, so that a handshake parses none.</summary>
 internal sealed class StoreAuthorityCache
 {
-    private readonly ConcurrentDictionary<ulong, (StoreRow Row, X509Certificate2Collection Parsed)> _byStore = new();
+    private readonly ConcurrentDictionary<ulong, Entry> _byStore = new();
 
     /// <summary>Returns null if the store has none.</summary>
-    public X509Certificate2Collection? Of(StoreRow store)
-    {
-        if (store.TrustedCas.Count == 0)
-        {
-            return null;
-        }
+    public X509Certificate2Collection? Of(StoreRow store) => EntryOf(store)?.Parsed;
 
-        if (!_byStore.TryGetValue(store.Id, out var cached) || !cached.Row.TrustedCas.Equals(store.TrustedCas))
-        {
-            cached = _byStore[store.Id] = (store, StoreAuthorities.Load(store.TrustedCas.Select(static der => der.Memory)));
-        }
-
-        return cached.Parsed;
-    }
+    public string[] KeysOf(StoreRow store) => EntryOf(store)?.Keys ?? [];
 
     public void KeepOnly(ICollection<ulong> stores)
     {
@@ -33,4 +22,23 @@ internal sealed class StoreAuthorityCache
             _byStore.TryRemove(gone, out _);
         }
     }
+
+    private Entry? EntryOf(StoreRow store)
+    {
+        if (store.TrustedCas.Count == 0)
+        {
+            return null;
+        }
+
+        if (!_byStore.TryGetValue(store.Id, out var cached) || !cached.Row.TrustedCas.Equals(store.TrustedCas))
+        {
+            var parsed = StoreAuthorities.Load(store.TrustedCas.Select(static der => der.Memory));
+            cached = new Entry(store, parsed, [.. parsed.Select(StoreAuthorities.KeyOf)]);
+            _byStore[store.Id] = cached;
+        }
+
+        return cached;
+    }
+
+    private sealed record Entry(StoreRow Row, X509Certificate2Collection Parsed, string[] Keys);
 }

@@ -34,11 +34,18 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
     private readonly ClientDenials _denials =
         new(environment.Services.GetService<AuditLog>(), environment.Server.Diagnostics.Loggers.CreateLogger<StoreRouter>());
 
+    private readonly ChainSeparation _chains =
+        new(environment.Services.GetService<ServerTls>(), environment.Server.Diagnostics.Loggers.CreateLogger<StoreRouter>());
+
+    private readonly Lock _reviewing = new();
     private volatile StoreHostNames _names = new(environment.Options.Stores.UrlPatterns, new ClusterState());
     private volatile bool _isClosed;
     private long _reviewedSequence;
 
     public ClientRelays Relays { get; } = new(environment);
+
+    /// <summary>The state of the catalog that all connections obey.</summary>
+    public long ReviewedSequence => Volatile.Read(ref _reviewedSequence);
 
     private StoreCatalog Catalog => environment.Catalog;
 
@@ -55,7 +62,66 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         return store is null ? null : _authorities.Of(store);
     }
 
-    public Task Serve(ConnectionContext connection, ConnectionDelegate next)
+    public async Task Serve(ConnectionContext connection, ConnectionDelegate next)
+    {
+        try
+        {
+            if (connection.Features.Get<HandshakeAttempt>() is { ChainKeys.Length: > 0 } tls && !_chains.TryAdmit(connection, tls))
+            {
+                const string Reason = "the client's certificate is from a CA of another store";
+                await Refuse(connection, next, StoreRoute.Refusing(StatusCode.PermissionDenied, Reason));
+                return;
+            }
+
+            await Select(connection, next);
+        }
+        finally
+        {
+            _chains.Forget(connection);
+        }
+    }
+
+    /// <summary>Passes a request to its connection's store.</summary>
+    public Task Serve(HttpContext http, RequestDelegate serveDefault) =>
+        IsMisdirected(http) ? StoreRoute.RefuseMisdirected(http) : (http.Features.Get<StoreRoute>()?.Serve ?? serveDefault)(http);
+
+    public bool Serves(ulong storeId) => !_isClosed && LocalClients(Catalog.State.FindStore(storeId)) is not null;
+
+    /// <summary>Admits no further connections, and closes the relayed ones, because the server is stopping.</summary>
+    public Task Close()
+    {
+        _isClosed = true;
+        return Relays.Close();
+    }
+
+    /// <summary>Adopts a state of the catalog, and cuts the connections that it does not allow.</summary>
+    public void Review(ClusterState state)
+    {
+        lock (_reviewing)
+        {
+            if (state.Sequence > _reviewedSequence)
+            {
+                Enforce(state);
+                Volatile.Write(ref _reviewedSequence, state.Sequence);
+            }
+        }
+    }
+
+    private static byte[]? StoreAuthorityOf(ConnectionContext connection) => connection.Features.Get<HandshakeAttempt>()?.StoreAuthority;
+
+    private static async Task Refuse(ConnectionContext connection, ConnectionDelegate next, StoreRoute refusing)
+    {
+        connection.Features.Set(refusing);
+        await next(connection);
+        await LingeringClose.Wait(connection);
+    }
+
+    // Empty unless the name selects the connection's store.
+    private static string ServerNameOf(IFeatureCollection connection) => connection.Get<StorePorts.Port>() is null
+        ? connection.Get<RelayedClient>()?.ServerName ?? connection.Get<ITlsHandshakeFeature>()?.HostName ?? ""
+        : "";
+
+    private Task Select(ConnectionContext connection, ConnectionDelegate next)
     {
         if (connection.Features.Get<RelayedClient>() is { } relayed)
         {
@@ -80,31 +146,12 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         return Route(connection, next, store => store.Name == name, CatalogErrors.Quoted(name));
     }
 
-    /// <summary>Passes a request to its connection's store.</summary>
-    public Task Serve(HttpContext http, RequestDelegate serveDefault) =>
-        IsMisdirected(http) ? StoreRoute.RefuseMisdirected(http) : (http.Features.Get<StoreRoute>()?.Serve ?? serveDefault)(http);
-
-    public bool Serves(ulong storeId) => !_isClosed && LocalClients(Catalog.State.FindStore(storeId)) is not null;
-
-    /// <summary>Admits no further connections, and closes the relayed ones, because the server is stopping.</summary>
-    public Task Close()
+    private void Enforce(ClusterState state)
     {
-        _isClosed = true;
-        return Relays.Close();
-    }
-
-    /// <summary>Adopts a state of the catalog, and cuts the connections that it does not allow.</summary>
-    public void Review(ClusterState state)
-    {
-        if (state.Sequence == _reviewedSequence)
-        {
-            return;
-        }
-
-        _reviewedSequence = state.Sequence;
         _names = new StoreHostNames(environment.Options.Stores.UrlPatterns, state);
+        _authorities.KeepOnly(state.Stores.Select(static store => store.Id).ToHashSet());
+        _chains.Review(state, _authorities);
         var stores = state.LiveStores().ToDictionary(static store => store.Id);
-        _authorities.KeepOnly(stores.Keys);
         foreach (var (connection, client) in _routed)
         {
             if (stores.GetValueOrDefault(client.StoreId) is { } store && !store.Admits(client))
@@ -114,20 +161,6 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
             }
         }
     }
-
-    private static byte[]? StoreAuthorityOf(ConnectionContext connection) => connection.Features.Get<HandshakeAttempt>()?.StoreAuthority;
-
-    private static async Task Refuse(ConnectionContext connection, ConnectionDelegate next, StoreRoute refusing)
-    {
-        connection.Features.Set(refusing);
-        await next(connection);
-        await LingeringClose.Wait(connection);
-    }
-
-    // Empty unless the name selects the connection's store.
-    private static string ServerNameOf(IFeatureCollection connection) => connection.Get<StorePorts.Port>() is null
-        ? connection.Get<RelayedClient>()?.ServerName ?? connection.Get<ITlsHandshakeFeature>()?.HostName ?? ""
-        : "";
 
     private string StoreIn(string serverName) => _names.StoreIn(serverName).ToString().ToLowerInvariant();
 

@@ -22,7 +22,9 @@ internal static class StoreUrls
         }
 
         var urls = host.ClientUrls.Select(static url => new Uri(url)).ToList();
-        var scheme = urls.Exists(static url => url.Scheme == Uri.UriSchemeHttps) ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
-        return urls.Where(url => url.Scheme == scheme).Select(url => $"{scheme}://{url.Host}:{port + hosting.PortOffset}").Distinct();
+        var secure = urls.FindAll(static url => url.Scheme == Uri.UriSchemeHttps);
+        var scheme = hosting.HasSecurePorts || secure.Count > 0 ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        var addresses = secure.Count > 0 ? secure : urls.FindAll(static url => url.Scheme == Uri.UriSchemeHttp);
+        return addresses.Select(url => $"{scheme}://{url.Host}:{port + hosting.PortOffset}").Distinct();
     }
 }
