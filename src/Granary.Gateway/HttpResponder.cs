@@ -20,7 +20,7 @@ internal sealed class HttpResponder(HttpContext http) : IJsonResponder
     {
         SetHeaders();
         http.Response.ContentLength = json.Length;
-        return LargeResponses.Write(json, http);
+        return ResponseSender.Write(json, http);
     }
 
     public Task WriteResult(IMessage response, CancellationToken cancellationToken)
@@ -59,16 +59,8 @@ internal sealed class HttpResponder(HttpContext http) : IJsonResponder
         }
     }
 
-    private Task WriteLine(ReadOnlyMemory<byte> json, CancellationToken cancellationToken)
-    {
-        return WriteLine(Copy, json.Length, cancellationToken);
-
-        ValueTask Copy(PacedWriter target)
-        {
-            target.Write(json.Span);
-            return default;
-        }
-    }
+    private Task WriteLine(ReadOnlyMemory<byte> json, CancellationToken cancellationToken) =>
+        WriteLine(target => target.Copy(json), json.Length, cancellationToken);
 
     private Task WriteLine(Func<PacedWriter, ValueTask> encode, long? length, CancellationToken cancellationToken)
     {
@@ -78,7 +70,7 @@ internal sealed class HttpResponder(HttpContext http) : IJsonResponder
             _isChunked = true;
         }
 
-        return StreamedBody.Write(http, Frame, cancellationToken);
+        return ResponseSender.Write(http, Frame, cancellationToken);
 
         async ValueTask Frame(PacedWriter target)
         {

@@ -30,11 +30,17 @@ internal sealed class PacedWriter(IBufferWriter<byte> target, int sendBytes, Fun
         return writer._writtenBytes;
     }
 
-    public static IEnumerable<ReadOnlyMemory<byte>> ChunksOf(ReadOnlyMemory<byte> bytes, int chunkBytes = ChunkBytes)
+    /// <summary>Writes bytes of any length.</summary>
+    public async ValueTask Copy(ReadOnlyMemory<byte> bytes)
     {
-        for (var at = 0; at < bytes.Length; at += chunkBytes)
+        while (!bytes.IsEmpty)
         {
-            yield return bytes.Slice(at, Math.Min(chunkBytes, bytes.Length - at));
+            // Without a size hint, Kestrel would split the bytes into blocks of 4 KiB.
+            var chunk = bytes[..Math.Min(bytes.Length, 4 * ChunkBytes)];
+            chunk.CopyTo(GetMemory(chunk.Length));
+            Advance(chunk.Length);
+            bytes = bytes[chunk.Length..];
+            await SendIfFull();
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Net.WebSockets;
 using Google.Protobuf;
+using Granary.Grains.Responses;
 using Grpc.Core;
 
 namespace Granary.Gateway;
@@ -20,7 +21,9 @@ internal sealed class WebSocketResponder(HttpContext http, WebSocket socket, Can
     {
         closed.ThrowIfCancellationRequested();
         await Sending.WaitAsync(closed);
-        await socket.SendAsync(json, WebSocketMessageType.Text, endOfMessage: true, aborted);
+        await (json.Length > ResponseSender.BufferBytes
+            ? WriteInFrames(target => target.Copy(json), CancellationToken.None)
+            : socket.SendAsync(json, WebSocketMessageType.Text, endOfMessage: true, aborted).AsTask());
     }
 
     // Canceling the send itself would abort the socket, and the client would not receive the reason.
@@ -33,21 +36,21 @@ internal sealed class WebSocketResponder(HttpContext http, WebSocket socket, Can
         }
 
         closed.ThrowIfCancellationRequested();
-        Sending = WriteInFrames(response, cancellationToken);
+        Sending = WriteInFrames(target => JsonResult.Write(target, response), cancellationToken);
         return Sending.WaitAsync(cancellationToken);
     }
 
     public Task WriteError(StatusCode code, string text, bool isInStream) => Write(isInStream ? GatewayErrors.LastLine(code, text) : GatewayErrors.Body(code, text));
 
     // A canceled message is either completed in time or aborts the socket.
-    private async Task WriteInFrames(IMessage response, CancellationToken cancellationToken)
+    private async Task WriteInFrames(Func<PacedWriter, ValueTask> encode, CancellationToken cancellationToken)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(aborted);
         using var canceling = cancellationToken.Register(() => timeout.CancelAfter(WebSocketCall.ClosingTime));
         var frame = new ArrayBufferWriter<byte>();
         try
         {
-            await JsonResult.Write(new PacedWriter(frame, PacedWriter.ChunkBytes, () => Send(isLast: false)), response);
+            await encode(new PacedWriter(frame, PacedWriter.ChunkBytes, () => Send(isLast: false)));
             await Send(isLast: true);
         }
         catch
@@ -60,7 +63,7 @@ internal sealed class WebSocketResponder(HttpContext http, WebSocket socket, Can
         {
             await socket.SendAsync(frame.WrittenMemory, WebSocketMessageType.Text, isLast, timeout.Token);
             frame.ResetWrittenCount();
-            PacingFeature.ReportProgress(http);
+            http.Features.Get<Stall>()?.RecordProgress();
         }
     }
 }

@@ -104,7 +104,9 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         do
         {
             cancellationToken.ThrowIfCancellationRequested();
-            reservation?.Reserve(evaluation.Bytes, evaluation.LargePageBytes);
+
+            // A page that is going to be large is admitted early, so that little of it is read twice.
+            reservation?.Reserve(Math.Max(evaluation.Bytes, evaluation.LargePageBytes is null ? 0 : ResponseReservation.SmallBytes + 1));
             if (reservation is { IsTaken: true, EncodedKeyValues: { } keyValues })
             {
                 evaluation.WriteTo(keyValues);
@@ -112,7 +114,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         }
         while (!evaluation.Step(EntriesPerStep));
 
-        reservation?.GrowTo(evaluation.Bytes);
+        reservation?.Reserve(evaluation.Bytes);
         reservation?.EndReading();
         return evaluation.Response();
     }

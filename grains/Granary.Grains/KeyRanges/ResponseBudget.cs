@@ -1,29 +1,24 @@
+using Granary.Grains.Responses;
 using Granary.Mvcc.Errors;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>
-/// Limits the total memory of a silo's large responses, from when they are read until they have been sent. If the budget is exhausted, a
-/// large response waits before it is read, within its caller's deadline. Small responses bypass the budget.
-/// </summary>
-/// <param name="maxBytes">At or above this many bytes, no further large response is admitted. Admitted responses are completed.</param>
-/// <param name="maxReading">The maximum number of responses that are read concurrently. A response's size is known only after it has been
-/// read. A page that is expected to be small beside the budget counts for less.</param>
+/// <summary>Limits the memory of a silo's large responses, from when they are read until they have been sent.</summary>
+/// <remarks>
+/// A response's size is known only after it has been read, so there are two ways in:
+/// <list type="number">
+/// <item>While the budget has memory, a few responses at a time are <i>reading</i>, in order of arrival. They may grow to any size.</item>
+/// <item>Any other response may be <i>passing</i>, within an additional quarter of the budget. If it outgrows that, it is discarded and
+/// waits. A page therefore waits neither for a huge response nor for a slow client that has the whole budget.</item>
+/// </list>
+/// </remarks>
+/// <param name="maxBytes">At or above this many bytes, no further response starts reading.</param>
+/// <param name="maxReading">The maximum number of responses that are reading.</param>
 /// <param name="maxWaiting">The maximum number of waiting responses. Further ones are rejected.</param>
 public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting = 1000) : IResponseBudget
 {
-    /// <summary>A response of at most this many bytes is small.</summary>
-    public const long SmallBytes = 1 << 20;
-
-    // Arrays of this size are on the large object heap, where they are collected individually and not moved.
-    private const int ChunkBytes = 1 << 20;
-
-    // A page waits for the thread pool much longer than it reads, and is far smaller than an unlimited response may be.
-    private const int PagesPerResponse = 8;
-
-    /// <summary>A client that takes this long for a part of its response loses the call, if other responses wait for memory.</summary>
-    /// <remarks>It must stay below the shortest request timeout, ten seconds, or the waiting calls would time out first.</remarks>
-    public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(7);
+    // It covers the pages of Kubernetes, and bounds what a huge response reads in vain.
+    private const long MaxPassingBytes = 16 << 20;
 
     // This store's part of the silo's figures.
     private long _bytes;
@@ -37,17 +32,10 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     /// <summary>The number of large responses so far.</summary>
     public long LargeCount => Interlocked.Read(ref _largeCount);
 
-    /// <summary>The number of responses that are currently waiting for memory.</summary>
-    public int WaitingCount
-    {
-        get
-        {
-            lock (Silo.Gate)
-            {
-                return _waiting;
-            }
-        }
-    }
+    /// <summary>The number of responses that are currently waiting.</summary>
+    public int WaitingCount => Volatile.Read(ref _waiting);
+
+    public ChunkPool Chunks { get; private init; } = new(maxBytes);
 
     /// <summary>Whether a response of any store waits for memory that this store's responses could release.</summary>
     public bool IsContended
@@ -56,108 +44,24 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         {
             lock (Silo.Gate)
             {
-                return _waiting > 0 || (Silo.Waiting.Count > 0 && Silo.Bytes >= maxBytes);
+                return (_waiting > 0 && !HasMemory) || (Silo.Waiting.Count > 0 && Silo.Bytes >= maxBytes);
             }
         }
     }
-
-    /// <summary>Returns the budget of a named store, which is admitted while it uses less than half of this one.</summary>
-    public ResponseBudget ForStore() => new(maxBytes, maxReading, maxWaiting) { Silo = Silo, Divisor = 2 };
-
-    /// <summary>Releases the chunks that are pooled for later responses.</summary>
-    public void ForgetChunks()
-    {
-        lock (Silo.Gate)
-        {
-            Silo.Chunks.Clear();
-        }
-    }
-
-    /// <summary>Returns a chunk of at least this size for part of a response. It may contain stale data.</summary>
-    internal byte[] TakeChunk(int bytes)
-    {
-        lock (Silo.Gate)
-        {
-            if (bytes <= ChunkBytes && Silo.Chunks.TryPop(out var chunk))
-            {
-                return chunk;
-            }
-        }
-
-        return GC.AllocateUninitializedArray<byte>(Math.Max(bytes, ChunkBytes));
-    }
-
-    /// <summary>Takes back a chunk that is no longer referenced.</summary>
-    internal void ReleaseChunk(byte[] chunk)
-    {
-        lock (Silo.Gate)
-        {
-            if (chunk.Length == ChunkBytes && Silo.Chunks.Count < Math.Max(32, maxBytes / 8 / ChunkBytes))
-            {
-                Silo.Chunks.Push(chunk);
-            }
-            else
-            {
-                Collect(chunk.Length);
-            }
-        }
-    }
-
-    private long MaxPageBytes => maxBytes / maxReading / PagesPerResponse / 4;
 
     private Totals Silo { get; init; } = new();
 
     private int Divisor { get; init; } = 1;
 
-    private bool HasSiloSpace => Silo.Bytes < maxBytes && Silo.Reading < (long)maxReading * PagesPerResponse;
+    private bool HasMemory => Silo.Bytes < maxBytes && Divisor * _bytes < maxBytes;
 
-    private bool HasSpace => HasSiloSpace && Divisor * _bytes < maxBytes && Divisor * _reading < (long)maxReading * PagesPerResponse;
+    // Each reader can exceed the budget by its whole size, so the last half of the budget admits only one.
+    private bool MayRead => HasMemory && Silo.Reading < (Silo.Bytes < maxBytes / 2 ? maxReading : 1) && Divisor * _reading < maxReading;
 
-    internal bool TryAdmit(ResponseReservation reservation, long? expectedBytes = null)
-    {
-        lock (Silo.Gate)
-        {
-            reservation.IsPage |= expectedBytes <= MaxPageBytes;
+    /// <summary>Returns the budget of a named store, which is admitted while it uses less than half of this one.</summary>
+    public ResponseBudget ForStore() => new(maxBytes, maxReading, maxWaiting) { Silo = Silo, Chunks = Chunks, Divisor = 2 };
 
-            // A disposed reservation passes here, and fails when it reports its size.
-            if (reservation.Bytes == 0 && !reservation.IsDisposed)
-            {
-                if (_waiting > 0 || !HasSpace)
-                {
-                    return false;
-                }
-
-                Admit(reservation);
-            }
-
-            return true;
-        }
-    }
-
-    internal async Task WaitForAdmission(ResponseReservation reservation, CancellationToken cancellationToken)
-    {
-        LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> node;
-        lock (Silo.Gate)
-        {
-            if (TryAdmit(reservation))
-            {
-                return;
-            }
-
-            if (_waiting >= maxWaiting)
-            {
-                throw new EtcdException(EtcdError.TooManyRequests);
-            }
-
-            _waiting++;
-            node = Silo.Waiting.AddLast((reservation, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)));
-        }
-
-        using var registration = cancellationToken.UnsafeRegister(_ => CancelWait(node, cancellationToken), null);
-        await node.Value.Admitted.Task;
-    }
-
-    internal void Grow(ResponseReservation reservation, long bytes)
+    public bool TryGrow(ResponseReservation reservation, long bytes)
     {
         lock (Silo.Gate)
         {
@@ -166,37 +70,49 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
                 throw new OperationCanceledException();
             }
 
-            bytes = Math.Max(bytes, reservation.EncodedKeyValues?.HeldBytes ?? 0);
-            if (reservation.Bytes > 0 && bytes > reservation.Bytes)
+            _largeCount += reservation.Bytes == 0 ? 1 : 0;
+            reservation.Bytes = Math.Max(reservation.Bytes, bytes);
+            if (reservation.Copies * bytes <= reservation.ChargedBytes || TryAdmit(reservation, isFirstInLine: _waiting == 0))
             {
-                Charge(reservation.Copies * (bytes - reservation.Bytes));
-                reservation.Bytes = bytes;
+                return true;
             }
 
-            // A page far above its estimate needs the admission of an unlimited response, or the overshoot would be eight times as large.
-            if (reservation.ReadingWeight == 1 && bytes > 4 * MaxPageBytes)
-            {
-                if (Silo.Unlimited < maxReading)
-                {
-                    SetWeight(reservation, PagesPerResponse);
-                }
-                else if (Silo.Bytes >= maxBytes)
-                {
-                    throw new EtcdException(EtcdError.TooManyRequests);
-                }
-            }
+            Discard(reservation);
+            return false;
         }
     }
 
-    internal void EndReading(ResponseReservation reservation)
+    public async Task WaitForMemory(ResponseReservation reservation, CancellationToken cancellationToken)
+    {
+        var waiter = new Waiter(this, reservation, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+        lock (Silo.Gate)
+        {
+            EtcdException.ThrowIf(_waiting >= maxWaiting ? EtcdError.TooManyRequests : null);
+            _waiting++;
+            Silo.Waiting.Add(waiter);
+            AdmitWaiting();
+        }
+
+        // A canceled call disposes of its reservation, which removes it from the queue.
+        await waiter.Admitted.Task.WaitAsync(cancellationToken);
+    }
+
+    public void EndReading(ResponseReservation reservation)
     {
         lock (Silo.Gate)
         {
-            if (reservation.ReadingWeight > 0)
-            {
-                SetWeight(reservation, 0);
-                AdmitWaiting();
-            }
+            // A slow client must not keep the memory for passing responses while the budget has enough.
+            Charge(reservation, reservation.ChargedBytes, isPassing: reservation.IsPassing && !HasMemory);
+            AdmitWaiting();
+        }
+    }
+
+    public void ReleaseSent(ResponseReservation reservation, long bytes)
+    {
+        lock (Silo.Gate)
+        {
+            Charge(reservation, Math.Max(0, reservation.ChargedBytes - bytes), reservation.IsPassing);
+            AdmitWaiting();
         }
     }
 
@@ -205,98 +121,66 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         lock (Silo.Gate)
         {
             reservation.IsDisposed = true;
-            Collect(reservation.EncodedKeyValues?.HeldBytes ?? reservation.Copies * reservation.Bytes);
-            Charge(-reservation.Copies * reservation.Bytes);
-            reservation.Bytes = 0;
-            EndReading(reservation);
-            AdmitWaiting();
+            Discard(reservation);
         }
     }
 
-    /// <summary>
-    /// Triggers a collection as finished responses become garbage. The collector goes by the machine's memory and would let them
-    /// accumulate.
-    /// </summary>
-    private void Collect(long bytes)
+    private void Discard(ResponseReservation reservation)
     {
-        Silo.Garbage += bytes;
-        if (Silo.Garbage >= maxBytes / 2)
+        Chunks.AddGarbage(reservation.EncodedKeyValues?.HeldBytes ?? reservation.ChargedBytes);
+        Charge(reservation, bytes: 0, isPassing: false);
+        AdmitWaiting();
+    }
+
+    private bool TryAdmit(ResponseReservation reservation, bool isFirstInLine, int headroom = 1)
+    {
+        var bytes = reservation.Copies * reservation.Bytes;
+        var isReading = reservation.IsReading || (isFirstInLine && MayRead);
+        var othersPassing = Silo.PassingBytes - (reservation.IsPassing ? reservation.ChargedBytes : 0);
+        if (!isReading && (reservation.Bytes > MaxPassingBytes || othersPassing + (headroom * bytes) > maxBytes / 4))
         {
-            Silo.Garbage = 0;
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+            return false;
         }
+
+        Charge(reservation, isReading ? bytes : headroom * bytes, isPassing: !isReading, isReading);
+        return true;
     }
 
-    private void AdmitWaiting()
+    // A waiter passes only with space to double, so that a huge response is discarded only a few times.
+    private void AdmitWaiting() => Silo.Waiting.RemoveAll(static waiter =>
     {
-        var next = Silo.Waiting.First;
-        while (HasSiloSpace && next is { } node)
+        var isOver = waiter.Reservation.IsDisposed || waiter.Budget.TryAdmit(waiter.Reservation, isFirstInLine: true, headroom: 2);
+        if (isOver)
         {
-            next = node.Next;
-            var budget = (ResponseBudget)node.Value.Reservation.Budget;
-            if (budget.HasSpace)
-            {
-                Silo.Waiting.Remove(node);
-                budget._waiting--;
-
-                // A call that has ended may still be in the queue, and would never release an admission.
-                if (!node.Value.Reservation.IsDisposed)
-                {
-                    budget.Admit(node.Value.Reservation);
-                }
-
-                node.Value.Admitted.SetResult();
-            }
-        }
-    }
-
-    private void Charge(long bytes)
-    {
-        _bytes += bytes;
-        Silo.Bytes += bytes;
-    }
-
-    private void SetWeight(ResponseReservation reservation, int weight)
-    {
-        _reading += weight - reservation.ReadingWeight;
-        Silo.Reading += weight - reservation.ReadingWeight;
-        Silo.Unlimited += (weight / PagesPerResponse) - (reservation.ReadingWeight / PagesPerResponse);
-        reservation.ReadingWeight = weight;
-    }
-
-    private void Admit(ResponseReservation reservation)
-    {
-        SetWeight(reservation, reservation.IsPage ? 1 : PagesPerResponse);
-        _largeCount++;
-        Charge(reservation.Copies * SmallBytes);
-        reservation.Bytes = SmallBytes;
-    }
-
-    private void CancelWait(LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> node, CancellationToken cancellationToken)
-    {
-        lock (Silo.Gate)
-        {
-            if (node.List is null)
-            {
-                return;
-            }
-
-            Silo.Waiting.Remove(node);
-            _waiting--;
+            waiter.Budget._waiting--;
+            waiter.Admitted.SetResult();
         }
 
-        node.Value.Admitted.SetCanceled(cancellationToken);
+        return isOver;
+    });
+
+    private void Charge(ResponseReservation reservation, long bytes, bool isPassing, bool isReading = false)
+    {
+        var readers = (isReading ? 1 : 0) - (reservation.IsReading ? 1 : 0);
+        _reading += readers;
+        Silo.Reading += readers;
+        _bytes += bytes - reservation.ChargedBytes;
+        Silo.Bytes += bytes - reservation.ChargedBytes;
+        Silo.PassingBytes += (isPassing ? bytes : 0) - (reservation.IsPassing ? reservation.ChargedBytes : 0);
+        reservation.ChargedBytes = bytes;
+        reservation.IsPassing = isPassing;
+        reservation.IsReading = isReading;
     }
+
+    private sealed record Waiter(ResponseBudget Budget, ResponseReservation Reservation, TaskCompletionSource Admitted);
 
     // What the budgets of a silo's stores share. The lock also guards their own figures.
     private sealed class Totals
     {
         public readonly Lock Gate = new();
-        public readonly Stack<byte[]> Chunks = new();
-        public readonly LinkedList<(ResponseReservation Reservation, TaskCompletionSource Admitted)> Waiting = [];
+        public readonly List<Waiter> Waiting = [];
         public long Bytes;
+        public long PassingBytes;
         public int Reading;
-        public int Unlimited;
-        public long Garbage;
     }
 }

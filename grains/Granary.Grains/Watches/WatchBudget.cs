@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Granary.Grains.Responses;
 using Granary.Protos;
 
 namespace Granary.Grains.Watches;
@@ -29,8 +30,8 @@ public sealed class WatchBudget(long maxBytes, int allowanceBytes = 32 << 10)
     /// <summary>How much of one revision a catch-up pass may read before it asks the budget. Several stores run passes at once.</summary>
     public long RevisionBytes => Math.Max(MinRevisionBytes, maxBytes / (4 * Environment.ProcessorCount));
 
-    /// <summary>Limits the transports' copies of the events, in addition to the budget.</summary>
-    public WatchFlushes Flushes { get; } = new(maxBytes / 8);
+    /// <summary>Limits the transports' copies of the events and of large responses, in addition to the budget.</summary>
+    public FlushBudget Flushes { get; } = new(maxBytes / 8);
 
     /// <summary>The bytes that are charged.</summary>
     public long Bytes => Volatile.Read(ref _bytes);

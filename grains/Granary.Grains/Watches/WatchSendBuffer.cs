@@ -1,3 +1,5 @@
+using Granary.Grains.Responses;
+
 namespace Granary.Grains.Watches;
 
 /// <summary>
@@ -39,7 +41,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
 
     public bool RequiresLeader => requiresLeader;
 
-    public WatchStall Stall { get; } = new();
+    public Stall Stall { get; } = new(Stall.WatchSeconds);
 
     /// <inheritdoc cref="WatchAccount.HasDeferred"/>
     public bool HasDeferred => _account.HasDeferred;

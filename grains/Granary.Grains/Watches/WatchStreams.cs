@@ -37,7 +37,7 @@ public sealed class WatchStreams(WatchMetrics metrics)
         }
     }
 
-    /// <summary>Makes one check of <see cref="WatchStall"/>, and returns the number of streams that it has evicted.</summary>
+    /// <summary>Makes one check of <see cref="Responses.Stall"/>, and returns the number of streams that it has evicted.</summary>
     public int EvictStalled() => _sendBuffers.Count(static stream => TryEvict(stream.Value));
 
     internal void RecordDelivered(long revision) => Volatile.Write(ref _delivered, revision);

@@ -1,3 +1,5 @@
+using Granary.Grains.KeyRanges;
+
 namespace Granary.Api.Calls;
 
 /// <summary>The one clock of a request. Its token is canceled when the request timeout has passed, or with the caller's token.</summary>
@@ -5,7 +7,7 @@ namespace Granary.Api.Calls;
 /// <list type="number">
 /// <item>Everything below the pipeline waits on this token or on an event. It may pause between attempts, but has no timeout.</item>
 /// <item>The owner awaits the work with the token, so work that ignores it cannot hold the response.</item>
-/// <item>Work whose duration grows with the data stops the clock. Its waits for a leader or for memory still count.</item>
+/// <item>Work whose duration grows with the data stops the clock. Its waits for a leader still count.</item>
 /// <item>Only <see cref="CallErrors"/> turns the expiry into the client's error.</item>
 /// </list>
 /// The engines' timers are failure detectors. When one of them ends an attempt, the request continues with another.
@@ -49,6 +51,13 @@ internal sealed class RequestDeadline : IDisposable
     {
         Stop();
         return new PauseScope(this);
+    }
+
+    /// <summary>Waits with the clock stopped. The queue always moves: a client that has the memory reads, or is evicted.</summary>
+    public async Task WaitForMemory(ResponseReservation reservation)
+    {
+        using var paused = Pause();
+        await reservation.WaitForMemory(Token);
     }
 
     /// <summary>Stops the clock for the rest of the request.</summary>

@@ -67,11 +67,15 @@ internal sealed class RpcMetrics
         return method;
     }
 
-    /// <summary>Counts a call that has ended, and returns its duration.</summary>
-    public TimeSpan CountEnd(RpcMethodMetrics method, StatusCode code, long start)
+    public void CountEnd(RpcMethodMetrics method, StatusCode code, long start)
+    {
+        method.CountHandled(code);
+        CountDuration(method, start);
+    }
+
+    public TimeSpan CountDuration(RpcMethodMetrics method, long start)
     {
         var duration = Stopwatch.GetElapsedTime(start);
-        method.CountHandled(code);
         method.CountDuration(duration);
         _handling?.Record(
             duration.TotalSeconds,

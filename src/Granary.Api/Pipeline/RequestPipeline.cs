@@ -5,7 +5,6 @@ using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Metrics;
 using Granary.Api.Traffic;
-using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -36,6 +35,7 @@ internal sealed class RequestPipeline(
     Quota quota,
     Callers callers,
     CallErrors errors,
+    LargeResponses large,
     StoreTraffic? traffic = null)
 {
     // A call that is admitted at its deadline would time out, and a write would then have an unknown outcome.
@@ -204,15 +204,20 @@ internal sealed class RequestPipeline(
         {
             call.Reservation?.Dispose();
         }
-        else if (call.Reservation is { IsTaken: true } reservation)
+
+        var code = call.HasTimedOut ? StatusCode.DeadlineExceeded : failure?.Error.Code ?? StatusCode.OK;
+        if (call.Reservation is { IsTaken: true })
         {
-            call.HoldUntilEnd(reservation);
+            CountWhenSent(call, counters, code);
+        }
+        else
+        {
+            counters?.CountHandled(code);
         }
 
         if (counters is not null)
         {
-            var code = call.HasTimedOut ? StatusCode.DeadlineExceeded : failure?.Error.Code ?? StatusCode.OK;
-            slow.Check(counters, metrics.CountEnd(counters, code, start), code, call);
+            slow.Check(counters, metrics.CountDuration(counters, start), code, call);
             if (span is not null)
             {
                 RpcSpans.End(span, failure is null ? response : null, code, failure?.Error.Text);
@@ -221,4 +226,7 @@ internal sealed class RequestPipeline(
 
         return new CallResult<T>(failure is null ? response : default, failure);
     }
+
+    private void CountWhenSent(CallContext call, RpcMethodMetrics? counters, StatusCode code) =>
+        call.HoldUntilEnd(large.Begin(call, isEvicted => counters?.CountHandled(isEvicted ? StatusCode.Unavailable : code)));
 }

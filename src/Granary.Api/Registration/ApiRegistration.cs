@@ -33,6 +33,7 @@ internal static class ApiRegistration
         services.AddSingleton<RpcMethods>();
         services.AddSingleton(provider => new RpcMetrics(EtcdServices.All, provider.GetRequiredService<IMeterFactory>(), options.ExtensiveMetrics));
         services.AddSingleton<SlowRequests>();
+        services.AddSingleton<LargeResponses>();
         services.AddSingleton<CallAudit>();
         services.AddSingleton<CallSampling>();
         services.AddSingleton<UserRates>();

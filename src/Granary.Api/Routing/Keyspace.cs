@@ -90,7 +90,7 @@ internal sealed class Keyspace(GrainRouter router, ReadBarrier barrier, LeaderWr
         return response;
     }
 
-    // A scan takes as long as its keys need, but its wait for memory counts toward the deadline.
+    // A scan takes as long as its keys need.
     private async ValueTask<T> Scan<T>(
         ByteString first, Func<IKeyRangeReaderGrain, ValueTask<T>> read, ResponseReservation? reservation, RequestDeadline deadline)
     {
@@ -103,7 +103,7 @@ internal sealed class Keyspace(GrainRouter router, ReadBarrier barrier, LeaderWr
             }
             catch (RetryException)
             {
-                await reservation!.Take(deadline.Token);
+                await deadline.WaitForMemory(reservation!);
             }
         }
     }

@@ -12,7 +12,7 @@ namespace Granary.Api.Services;
 /// <summary>The KV service: validates requests and passes them to the keyspace with the call's deadline.</summary>
 internal sealed class KvService(
     Callers callers, Keyspace keyspace, Compactions compactions, GrainRouter router, ReadBarrier barrier, LocalMember member,
-    RequestSize size, ResponseBudget budget, RequestDeadlines deadlines, ApiOptions options)
+    RequestSize size, ResponseBudget budget, LargeResponses large, RequestDeadlines deadlines, ApiOptions options)
 {
     public Task<RangeResponse> Range(RangeRequest request, CallContext call) => Range(request, call, call.Deadline);
 
@@ -22,7 +22,8 @@ internal sealed class KvService(
         if (request is { SortTarget: not RangeRequest.Types.SortTarget.Key, CountOnly: false })
         {
             var sorted = await deadlines.Run(deadline => Range(request, call, deadline), call.CancellationToken);
-            await new SortedRangeStream(budget, options).Send(sorted, responses, call.CancellationToken);
+            using var sending = large.Begin(call);
+            await new SortedRangeStream(sending.Stall, options).Send(sorted, responses, call.CancellationToken);
             return;
         }
 

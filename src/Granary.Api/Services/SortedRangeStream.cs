@@ -1,12 +1,12 @@
 using Granary.Api.Calls;
-using Granary.Grains.KeyRanges;
+using Granary.Grains.Responses;
 using Granary.Protos;
 
 namespace Granary.Api.Services;
 
 /// <summary>Sends the response of a Range as a RangeStream, for a result that is not in key order and so must be read whole.</summary>
 /// <remarks>etcd sorts each chunk by itself, and so repeats and skips keys from the second chunk on.</remarks>
-internal sealed class SortedRangeStream(ResponseBudget budget, ApiOptions options)
+internal sealed class SortedRangeStream(Stall stall, ApiOptions options)
 {
     public async Task Send(RangeResponse whole, IResponseStream<RangeStreamResponse> target, CancellationToken cancellationToken)
     {
@@ -28,21 +28,9 @@ internal sealed class SortedRangeStream(ResponseBudget budget, ApiOptions option
         await Write(chunk, target, cancellationToken);
     }
 
-    // The result holds a reservation, so as with a Range, a client that does not read loses its call when other responses wait.
     private async Task Write(RangeResponse chunk, IResponseStream<RangeStreamResponse> target, CancellationToken cancellationToken)
     {
-        using var stalled = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var writing = target.Write(new RangeStreamResponse { RangeResponse = chunk }, flush: true, stalled.Token);
-        while (!writing.IsCompleted)
-        {
-            await writing.WaitAsync(ResponseBudget.StallTimeout, CancellationToken.None)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!writing.IsCompleted && budget.IsContended)
-            {
-                await stalled.CancelAsync();
-            }
-        }
-
-        await writing;
+        await target.Write(new RangeStreamResponse { RangeResponse = chunk }, flush: true, cancellationToken);
+        stall.RecordProgress();
     }
 }

@@ -6,7 +6,7 @@ using Granary.Protos;
 namespace Granary.Api.Services;
 
 /// <summary>One watch response whose events are read from the store while it is encoded.</summary>
-/// <remarks>It passes through the pipeline as a message, but only the transport of an <see cref="IPacedCall"/> can encode it.</remarks>
+/// <remarks>It passes through the pipeline as a message, but only an <see cref="Calls.IPacedCall"/> can encode it.</remarks>
 internal sealed class StreamedWatchResponse(WatchResponse head, DeferredResponse deferred, CancellationToken cancellationToken) : IMessage
 {
     private int? _size;

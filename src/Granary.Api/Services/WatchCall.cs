@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Granary.Api.Calls;
 using Granary.Api.Routing;
+using Granary.Grains.Responses;
 using Granary.Grains.Tracing;
 using Granary.Grains.Watches;
 using Granary.Mvcc.Auth;
@@ -12,7 +13,7 @@ namespace Granary.Api.Services;
 
 /// <summary>One Watch RPC: passes its requests to the hub, writes the responses from its send buffer, and runs the progress timer.</summary>
 internal sealed class WatchCall(
-    long stream, Func<Caller> findCaller, WatchSendBuffer sendBuffer, WatchFlushes flushes, IWatchHubGrain hub, LocalMember member,
+    long stream, Func<Caller> findCaller, WatchSendBuffer sendBuffer, FlushBudget flushes, IWatchHubGrain hub, LocalMember member,
     ApiOptions options, TimeProvider time)
 {
     // Ticks of different streams are spread by up to this fraction of the interval.

@@ -27,7 +27,7 @@ internal sealed class WatchService(
         var (stream, sendBuffer) = watches.Open(call.RequiresLeader);
         try
         {
-            (call as IPacedCall)?.Pace(() => budget.Flushes.Bytes, sendBuffer.Stall.RecordProgress);
+            (call as IPacedCall)?.Pace(budget.Flushes, sendBuffer.Stall);
             using var ended = longRunning.Begin(call);
             var watch = new WatchCall(stream, () => callers.Of(call), sendBuffer, budget.Flushes, watches.Hub, member, options, time);
             var writer = new WatchResponseWriter(

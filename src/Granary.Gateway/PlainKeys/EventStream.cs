@@ -54,7 +54,7 @@ internal sealed class EventStream(HttpContext http, WatchCreateRequest create, R
         }
 
         var events = streamed?.Events ?? watched.Events.ToAsyncEnumerable();
-        return StreamedBody.Write(http, target => WriteEvents(target, watched, events), cancellationToken);
+        return ResponseSender.Write(http, target => WriteEvents(target, watched, events), cancellationToken);
     }
 
     private async ValueTask WriteEvents(PacedWriter target, WatchResponse watched, IAsyncEnumerable<Event> events)

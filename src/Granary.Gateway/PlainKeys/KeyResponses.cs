@@ -40,7 +40,7 @@ internal static class KeyResponses
     public static Task Write(HttpContext http, ReadOnlyMemory<byte> body, string type)
     {
         (http.Response.ContentType, http.Response.ContentLength) = (type, body.Length);
-        return HttpMethods.IsHead(http.Request.Method) ? Task.CompletedTask : LargeResponses.Write(body, http);
+        return HttpMethods.IsHead(http.Request.Method) ? Task.CompletedTask : ResponseSender.Write(body, http);
     }
 
     /// <summary>Responds with an error in the gateway's format, but with the status that an HTTP client expects.</summary>

@@ -1,8 +1,8 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
 using Granary.Gateway;
 using Granary.Grains.KeyRanges;
-using Granary.Grains.KeyRanges.Reads;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Hosting.GrpcTransport;
@@ -11,11 +11,10 @@ namespace Granary.Hosting.GrpcTransport;
 /// <param name="inner">The body that the client gets.</param>
 /// <param name="reservation">The response's reservation. Its encoded key-values, if any, are appended to the message that the library
 /// writes.</param>
-/// <param name="time">Measures how long the client takes to accept a flush.</param>
-internal sealed class BufferedResponseBody(IHttpResponseBodyFeature inner, ResponseReservation reservation, TimeProvider time)
+internal sealed class BufferedResponseBody(IHttpResponseBodyFeature inner, ResponseReservation reservation, ArrayPool<byte> chunks)
     : IHttpResponseBodyFeature
 {
-    private readonly HoldingWriter _writer = new(inner.Writer, reservation.NewChunks());
+    private readonly HoldingWriter _writer = new(inner.Writer, new ResponseChunks(chunks));
 
     public PipeWriter Writer => _writer;
 
@@ -23,15 +22,26 @@ internal sealed class BufferedResponseBody(IHttpResponseBodyFeature inner, Respo
 
     /// <summary>Sends the buffered body, and releases each chunk once it has been written.</summary>
     /// <exception cref="OperationCanceledException">The client has disconnected, or is not reading.</exception>
-    public async Task Send(HttpContext context)
+    public Task Send(HttpContext context)
     {
-        var keyValues = _writer.Held.Bytes > 0 ? reservation.EncodedKeyValues : null;
-        if (keyValues is not null)
+        // The library writes nothing after the deadline.
+        if (_writer.Held.Bytes == 0)
         {
-            Lengthen(_writer.Held.Start, keyValues.Bytes);
+            return Task.CompletedTask;
         }
 
-        await LargeResponses.Write(_writer.Held.Take().Concat(keyValues?.Take() ?? []), inner.Writer, context, time);
+        Lengthen(_writer.Held.Start, reservation.EncodedKeyValues?.Bytes ?? 0);
+        context.Features.Set(inner);
+        return ResponseSender.Write(context, Encode, CancellationToken.None);
+
+        async ValueTask Encode(PacedWriter target)
+        {
+            foreach (var part in _writer.Held.Take().Concat(reservation.EncodedKeyValues?.Take() ?? []))
+            {
+                await target.Copy(part);
+                reservation.ReleaseSent(part.Length);
+            }
+        }
     }
 
     public void DisableBuffering() => inner.DisableBuffering();

@@ -34,10 +34,12 @@ internal sealed class GrpcCall(string method, HttpContext http, DateTime deadlin
     {
         if (Reservation is { IsTaken: true } reservation)
         {
-            Body = new BufferedResponseBody(Http.Features.GetRequiredFeature<IHttpResponseBodyFeature>(), reservation, TimeProvider.System);
+            var chunks = Http.RequestServices.GetRequiredService<ResponseBudget>().Chunks;
+            Body = new BufferedResponseBody(Http.Features.GetRequiredFeature<IHttpResponseBodyFeature>(), reservation, chunks);
             Http.Features.Set<IHttpResponseBodyFeature>(Body);
         }
     }
 
-    protected override ResponseReservation NewReservation(ResponseBudget budget, bool isPlainRange) => isPlainRange ? ResponseReservation.OfKeyValues(budget) : new(budget);
+    protected override ResponseReservation NewReservation(ResponseBudget budget, bool isPlainRange) =>
+        isPlainRange ? new(budget, copies: 1) { EncodedKeyValues = new ResponseChunks(budget.Chunks) } : new(budget);
 }

@@ -62,7 +62,7 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
             var write = responses.WriteAsync(response, CancellationToken.None);
             if (!write.IsCompletedSuccessfully)
             {
-                await StreamedBody.WaitForClient(call.GetHttpContext(), write, cancellationToken);
+                await ResponseSender.WaitForClient(call.GetHttpContext(), write, cancellationToken);
             }
         }
         catch (Exception exception) when (IsDisconnection(exception))
@@ -72,10 +72,10 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
     }
 
     private Task WritePaced(IMessage response, CancellationToken cancellationToken) =>
-        StreamedBody.Write(call.GetHttpContext(), target => PacedMessages.Write(target, response), cancellationToken);
+        ResponseSender.Write(call.GetHttpContext(), target => PacedMessages.Write(target, response), cancellationToken);
 
     private Task WriteStreamed(StreamedWatchResponse response, int size, CancellationToken cancellationToken) =>
-        StreamedBody.Write(call.GetHttpContext(), target => PacedMessages.Write(target, response, size), cancellationToken);
+        ResponseSender.Write(call.GetHttpContext(), target => PacedMessages.Write(target, response, size), cancellationToken);
 
     // The library throws different exceptions depending on when it notices.
     private bool IsDisconnection(Exception exception) => exception is IOException

@@ -92,14 +92,7 @@ internal static class PacedMessages
         if (value is ByteString bytes)
         {
             WritePrefix(target, field, bytes.Length);
-            foreach (var chunk in PacedWriter.ChunksOf(bytes.Memory))
-            {
-                // Without a size hint, Kestrel would split the chunk into blocks of 4 KiB.
-                chunk.CopyTo(target.GetMemory(chunk.Length));
-                target.Advance(chunk.Length);
-                await target.SendIfFull();
-            }
-
+            await target.Copy(bytes.Memory);
             return;
         }
 

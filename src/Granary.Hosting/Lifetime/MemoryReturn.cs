@@ -72,7 +72,7 @@ internal sealed class MemoryReturn(ResponseBudget responses, IHostApplicationLif
 
     private void Release()
     {
-        responses.ForgetChunks();
+        responses.Chunks.Clear();
 
         // Release as much memory as possible.
         GCSettings.LargeObjectHeapCompactionMode = GCLargeObjectHeapCompactionMode.CompactOnce;

@@ -81,11 +81,18 @@ internal sealed class LateFrameTransport(IDuplexPipe inner, LateFrames frames) :
 
     private sealed class Writer(PipeWriter inner, LateFrames frames) : PipeWriter
     {
+        private Memory<byte> _block;
+
         public override bool CanGetUnflushedBytes => inner.CanGetUnflushedBytes;
 
         public override long UnflushedBytes => inner.UnflushedBytes;
 
-        public override void Advance(int bytes) => inner.Advance(bytes);
+        public override void Advance(int bytes)
+        {
+            frames.OnWritten(_block.Span[..bytes]);
+            _block = _block[bytes..];
+            inner.Advance(bytes);
+        }
 
         public override void CancelPendingFlush() => inner.CancelPendingFlush();
 
@@ -98,8 +105,8 @@ internal sealed class LateFrameTransport(IDuplexPipe inner, LateFrames frames) :
             return inner.FlushAsync(cancellationToken);
         }
 
-        public override Memory<byte> GetMemory(int sizeHint = 0) => inner.GetMemory(sizeHint);
+        public override Memory<byte> GetMemory(int sizeHint = 0) => _block = inner.GetMemory(sizeHint);
 
-        public override Span<byte> GetSpan(int sizeHint = 0) => inner.GetSpan(sizeHint);
+        public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
     }
 }

@@ -4,11 +4,12 @@ using System.Runtime.InteropServices;
 
 namespace Granary.Hosting.Listening;
 
-/// <summary>Neutralizes the HTTP/2 frames that a client sends on a stream after it has reset that stream.</summary>
+/// <summary>Neutralizes the HTTP/2 frames that a client sends on a stream after either side has reset that stream.</summary>
 /// <remarks>
-/// Java's gRPC library sends DATA after RST_STREAM if a call is canceled early. Kestrel then closes the connection with all its watches,
-/// whereas etcd ignores the frame. This class gives such a frame an unknown type, in place, so that Kestrel ignores it too. The client has
-/// counted its bytes against the connection's window, so a WINDOW_UPDATE returns them.
+/// Java's gRPC library sends DATA after RST_STREAM if a call is canceled early, and on a slow link DATA arrives long after a deadline.
+/// Kestrel then closes the connection with all its watches, whereas etcd ignores the frame. This class gives such a frame an unknown type,
+/// in place, so that Kestrel ignores it too. The client has counted its bytes against the connection's window, so a WINDOW_UPDATE returns
+/// them.
 /// </remarks>
 internal sealed class LateFrames
 {
@@ -20,12 +21,19 @@ internal sealed class LateFrames
     // An eighth of the connection's window.
     private const int UrgentCredit = 512 << 10;
 
-    private readonly HashSet<int> _reset = [];
+    // The streams that were reset, and whether by the client. Kestrel needs the client's first reset to release the stream.
+    private readonly Dictionary<int, bool> _reset = [];
     private readonly Queue<int> _resetInOrder = new();
+    private readonly Lock _gate = new();
+    private readonly byte[] _sentHeader = new byte[HeaderBytes];
 
     // The offset of the next frame that has not been inspected, from the first byte that Kestrel has not consumed.
     private long _next = PrefaceBytes;
     private int _credit;
+
+    // The output's position: within this header, or so many bytes before the next one.
+    private int _sentHeaderBytes;
+    private int _unsentPayloadBytes;
 
     private enum FrameType : byte
     {
@@ -39,23 +47,23 @@ internal sealed class LateFrames
     /// <summary>Inspects the new headers, and returns how many bytes Kestrel may see: all but an incomplete header.</summary>
     public long Inspect(in ReadOnlySequence<byte> unconsumed)
     {
+        using var locked = _gate.EnterScope();
         Span<byte> header = stackalloc byte[HeaderBytes];
         var reader = new SequenceReader<byte>(unconsumed);
         while (_next + HeaderBytes <= reader.Length)
         {
             reader.Advance(_next - reader.Consumed);
             reader.TryCopyTo(header);
-            var length = (int)(BinaryPrimitives.ReadUInt32BigEndian(header) >> 8);
-            var type = (FrameType)header[3];
-            var stream = BinaryPrimitives.ReadInt32BigEndian(header[5..]) & int.MaxValue;
+            var (length, type, stream) = ReadHeader(header);
             _next += HeaderBytes + length;
-            if (type is FrameType.Data or FrameType.WindowUpdate or FrameType.Reset && _reset.Contains(stream))
+            if (_reset.TryGetValue(stream, out var isByClient)
+                && (type == FrameType.Data || (isByClient && type is FrameType.WindowUpdate or FrameType.Reset)))
             {
                 Neutralize(reader.UnreadSequence, type, length);
             }
             else if (type == FrameType.Reset)
             {
-                Remember(stream);
+                Remember(stream, isByClient: true);
             }
         }
 
@@ -63,6 +71,27 @@ internal sealed class LateFrames
     }
 
     public void OnConsumed(long bytes) => _next -= bytes;
+
+    /// <summary>Finds the server's resets in the next bytes of its output.</summary>
+    public void OnWritten(ReadOnlySpan<byte> output)
+    {
+        while (output.Length > _unsentPayloadBytes)
+        {
+            output = output[_unsentPayloadBytes..];
+            var part = output[..Math.Min(output.Length, HeaderBytes - _sentHeaderBytes)];
+            part.CopyTo(_sentHeader.AsSpan(_sentHeaderBytes));
+            output = output[part.Length..];
+            _sentHeaderBytes = (_sentHeaderBytes + part.Length) % HeaderBytes;
+            var (length, type, stream) = _sentHeaderBytes == 0 ? ReadHeader(_sentHeader) : default;
+            _unsentPayloadBytes = length;
+            if (type == FrameType.Reset)
+            {
+                Remember(stream, isByClient: false);
+            }
+        }
+
+        _unsentPayloadBytes -= output.Length;
+    }
 
     /// <summary>Returns the bytes of the neutralized DATA frames to the client. The output must be between two frames.</summary>
     public void WriteCredit(IBufferWriter<byte> output)
@@ -75,6 +104,11 @@ internal sealed class LateFrames
             output.Advance(HeaderBytes + sizeof(int));
         }
     }
+
+    private static (int Length, FrameType Type, int Stream) ReadHeader(ReadOnlySpan<byte> header) => (
+        (int)(BinaryPrimitives.ReadUInt32BigEndian(header) >> 8),
+        (FrameType)header[3],
+        BinaryPrimitives.ReadInt32BigEndian(header[5..]) & int.MaxValue);
 
     // For the connection itself, and without flags.
     private static void WriteHeader(Span<byte> target, FrameType type, int length)
@@ -109,9 +143,15 @@ internal sealed class LateFrames
         OverwriteHeader(frame, FrameType.Unknown, length);
     }
 
-    private void Remember(int stream)
+    private void Remember(int stream, bool isByClient)
     {
-        _reset.Add(stream);
+        using var locked = _gate.EnterScope();
+        if (!_reset.TryAdd(stream, isByClient))
+        {
+            _reset[stream] |= isByClient;
+            return;
+        }
+
         _resetInOrder.Enqueue(stream);
         if (_resetInOrder.Count > RememberedResets)
         {

@@ -38,7 +38,7 @@ internal static class Listeners
         kestrel.RequestHeaderEncodingSelector = RequestHeaderEncodings.Select;
         kestrel.Limits.MaxRequestHeaderCount = MaxHeaderCount;
         kestrel.Limits.MaxRequestBodySize = null;
-        kestrel.Limits.MaxResponseBufferSize = LargeResponses.BufferBytes;
+        kestrel.Limits.MaxResponseBufferSize = ResponseSender.BufferBytes;
         kestrel.Limits.MinRequestBodyDataRate = null;
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.KeepAliveTimeout = options.IdleConnectionTimeout;

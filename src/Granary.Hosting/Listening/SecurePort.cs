@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 
 namespace Granary.Hosting.Listening;
@@ -42,8 +43,23 @@ internal static class SecurePort
 
             // From here on, a flush follows the records of each write.
             connection.Features.GetRequiredFeature<BulkWriter>().DefersWrites = true;
-            return BulkWriter.Serve(connection, next);
+            return ServeAndNotify(connection, next);
         });
+    }
+
+    // Kestrel closes without TLS's close_notify, which OpenSSL's clients report as a truncated response.
+    private static async Task ServeAndNotify(ConnectionContext connection, ConnectionDelegate next)
+    {
+        await BulkWriter.Serve(connection, next);
+        try
+        {
+            // The alert is only buffered, so this does not wait for the client.
+            await connection.Features.GetRequiredFeature<ISslStreamFeature>().SslStream.ShutdownAsync();
+        }
+        catch (Exception exception) when (exception is IOException or InvalidOperationException or OperationCanceledException)
+        {
+            // The connection has already failed.
+        }
     }
 
     /// <summary>Serves a connection, and logs why its handshake failed. A connection that sends nothing, such as a load balancer's probe, is not logged.</summary>

@@ -243,7 +243,9 @@ public sealed class StoreTrustTests : StoreTest
     private static async Task<string> GetVersion(string endpoint, string[] options)
     {
         var client = Tool.Start(Needs.Use(Need.OpenSsl), ["s_client", "-connect", endpoint, "-ign_eof", .. options]);
-        return (await Tool.End(client, Cancellation, "GET /version HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")).Output;
+        var run = await Tool.End(client, Cancellation, "GET /version HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+        Assert.False(run.Output.Contains("200 OK") && run.Error.Contains("unexpected eof"), "The server has sent no close_notify.");
+        return run.Output;
     }
 
     private static Task<string> TextOf(Authority authority) => File.ReadAllTextAsync(authority.CertificateFile, Cancellation);

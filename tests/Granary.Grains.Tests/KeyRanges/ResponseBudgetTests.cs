@@ -1,3 +1,4 @@
+using System.Buffers;
 using CsCheck;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.Reads;
@@ -8,88 +9,59 @@ namespace Granary.Grains.Tests.KeyRanges;
 /// <summary>Which calls may start a large response, which wait, and how reservations are released.</summary>
 public sealed class ResponseBudgetTests
 {
-    private const long Small = ResponseBudget.SmallBytes;
+    private const long Small = ResponseReservation.SmallBytes;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_reservation_without_memory_waits_for_a_release_and_precedes_later_ones()
+    public async Task A_huge_response_waits_until_enough_has_been_sent_and_a_page_passes_it()
     {
-        var budget = new ResponseBudget(8 * Small, maxReading: 10);
-        var first = new ResponseReservation(budget);
-        Assert.True(first.TryTake());
-        first.GrowTo(4 * Small);
-        Assert.Equal(8 * Small, budget.Bytes);
+        var budget = new ResponseBudget(100 * Small, maxReading: 2);
+        var slow = Read(budget, 110);
+        var (huge, admitted) = Wait(budget, 50);
+        var (later, _) = Wait(budget, 50);
+        Assert.True(budget.IsContended);
+        Read(budget, 10).Dispose();
 
-        using var second = new ResponseReservation(budget);
-        Assert.False(second.TryTake());
-        var waiting = second.Take(Cancellation);
-        using var third = new ResponseReservation(budget);
-        var behind = third.Take(Cancellation);
-        Assert.Equal(2, budget.WaitingCount);
-        first.Dispose();
-        await waiting;
-        await behind;
-        Assert.Equal(4 * Small, budget.Bytes);
-        Assert.True(second.TryTake());
+        slow.ReleaseSent(10 * Small);
+        Assert.False(huge.IsTaken);
+        slow.ReleaseSent(1);
+        await admitted;
+        Assert.False(later.IsTaken);
     }
 
     [Fact]
-    public async Task A_reservation_that_is_released_while_it_waits_takes_nothing()
+    public async Task A_page_that_outgrows_its_space_is_discarded_and_passes_when_the_others_have_left()
     {
-        var budget = new ResponseBudget(8 * Small, maxReading: 1);
-        ResponseReservation first = new(budget), second = new(budget);
-        Assert.True(first.TryTake());
-        var waiting = second.Take(Cancellation);
-        second.Dispose();
-        first.Dispose();
-        await waiting;
-        Assert.Equal(0, budget.Bytes);
-    }
+        var budget = new ResponseBudget(100 * Small, maxReading: 2);
+        Read(budget, 100);
+        var other = Read(budget, 15);
+        using var page = new ResponseReservation(budget, copies: 1) { EncodedKeyValues = new ResponseChunks(budget.Chunks) };
+        page.Reserve(10 * Small);
+        page.EncodedKeyValues.Write("partial"u8);
 
-    [Fact]
-    public async Task A_named_store_waits_at_half_of_the_budget_and_does_not_hold_up_another()
-    {
-        var silo = new ResponseBudget(8 * Small, maxReading: 10);
-        var greedy = silo.ForStore();
-        var held = new ResponseReservation(greedy);
-        Assert.True(held.TryTake());
-        held.GrowTo(2 * Small);
-        using var further = new ResponseReservation(greedy);
-        var waiting = further.Take(Cancellation);
+        Assert.Throws<RetryException>(() => page.Reserve(11 * Small));
 
-        var other = new ResponseReservation(silo.ForStore());
-        Assert.True(other.TryTake());
-        other.GrowTo(2 * Small);
-        using var third = new ResponseReservation(silo.ForStore());
-        Assert.False(third.TryTake());
-        var passing = third.Take(Cancellation);
+        Assert.Equal((115 * Small, 0), (budget.Bytes, page.EncodedKeyValues.Bytes));
+        var admitted = page.WaitForMemory(Cancellation);
+        Assert.False(page.IsTaken);
         other.Dispose();
-        await passing;
-        Assert.False(further.IsTaken);
-        held.Dispose();
-        await waiting;
+        await admitted;
     }
 
-    [Theory]
-    [InlineData(1, false)]
-    [InlineData(2, true)]
-    public void Another_stores_response_contends_only_for_the_whole_budget(int heldMebibytes, bool isContended)
+    [Fact]
+    public async Task A_named_store_waits_at_half_of_the_budget_and_contends_with_others_only_for_all_of_it()
     {
-        var silo = new ResponseBudget(8 * Small, maxReading: 10);
-        var other = silo.ForStore();
-        using var half = new ResponseReservation(other);
-        using var held = new ResponseReservation(silo);
-        Assert.True(half.TryTake() && held.TryTake());
-        half.GrowTo(2 * Small);
-        held.GrowTo(heldMebibytes * Small);
-        Assert.False(silo.IsContended);
-
-        using var waiting = new ResponseReservation(other);
-        Assert.False(waiting.Take(Cancellation).IsCompleted);
-
-        Assert.True(other.IsContended);
-        Assert.Equal(isContended, silo.IsContended);
+        var silo = new ResponseBudget(100 * Small, maxReading: 10);
+        var greedy = silo.ForStore();
+        var held = Read(greedy, 50);
+        var (_, admitted) = Wait(greedy, 20);
+        Read(silo.ForStore(), 20);
+        Assert.Equal((true, false), (greedy.IsContended, silo.IsContended));
+        Read(silo, 30);
+        Assert.True(silo.IsContended);
+        held.Dispose();
+        await admitted;
     }
 
     [Fact]
@@ -110,112 +82,86 @@ public sealed class ResponseBudgetTests
         (await further).Dispose();
     }
 
-    [Fact]
-    public async Task Concurrent_reads_are_limited_however_much_memory_is_free()
+    [Theory]
+    [InlineData(1, 20)]
+    [InlineData(8, 500)]
+    public async Task A_wait_for_another_reader_is_no_reason_to_evict_a_slow_client(int maxReading, int mebibytes)
     {
-        var budget = new ResponseBudget(1000 * Small, maxReading: 1);
-        using var first = new ResponseReservation(budget);
-        Assert.True(first.TryTake());
-        using var second = new ResponseReservation(budget);
-        Assert.False(second.TryTake());
-        var waiting = second.Take(Cancellation);
+        var budget = new ResponseBudget(1000 * Small, maxReading);
+        using var first = new ResponseReservation(budget, copies: 1);
+        first.Reserve(mebibytes * Small);
+        var (_, admitted) = Wait(budget, 20);
+        Assert.False(budget.IsContended);
         first.EndReading();
-        await waiting;
-        first.EndReading();
-        using var third = new ResponseReservation(budget);
-        Assert.False(third.TryTake());
+        await admitted;
     }
 
     [Fact]
-    public async Task A_full_queue_rejects_the_next_request_and_a_canceled_one_frees_its_slot()
+    public async Task A_full_queue_rejects_the_next_request_and_an_abandoned_one_frees_its_slot_and_reserves_nothing()
     {
         var budget = new ResponseBudget(Small, maxReading: 10, maxWaiting: 1);
-        var first = new ResponseReservation(budget);
-        Assert.True(first.TryTake());
-        using var leaving = new CancellationTokenSource();
-        using var left = new ResponseReservation(budget);
-        var waiting = left.Take(leaving.Token);
-        using var more = new ResponseReservation(budget);
-        Assert.Equal(EtcdError.TooManyRequests, (await Assert.ThrowsAsync<EtcdException>(() => more.Take(Cancellation))).Error);
-        await leaving.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
-        Assert.Equal(0, budget.WaitingCount);
-        var late = more.Take(Cancellation);
+        var first = Read(budget, 2);
+        var (left, _) = Wait(budget, 2);
+        Assert.Equal(EtcdError.TooManyRequests, (await Assert.ThrowsAsync<EtcdException>(() => Wait(budget, 2).Admitted)).Error);
+        left.Dispose();
+        Assert.Throws<OperationCanceledException>(() => left.Reserve(5 * Small));
+        var (_, admitted) = Wait(budget, 3);
         first.Dispose();
-        await late;
+        await admitted;
+        Assert.Equal(3 * Small, budget.Bytes);
     }
 
     [Fact]
-    public void An_abandoned_response_is_canceled_and_reserves_nothing()
-    {
-        var budget = new ResponseBudget(100 * Small, maxReading: 1);
-        var share = new ResponseReservation(budget);
-        Assert.True(share.TryTake());
-        share.Dispose();
-        Assert.Throws<OperationCanceledException>(() => share.GrowTo(5 * Small));
-        share.Dispose();
-        share.EndReading();
-        Assert.Equal(0, budget.Bytes);
-        using var other = new ResponseReservation(budget);
-        Assert.True(other.TryTake());
-    }
-
-    [Fact]
-    public void All_memory_is_released_eventually_and_no_request_keeps_waiting() =>
-        Gen.Select(Gen.Int[0, 3], Gen.Int[0, 7], Gen.Long[1, 6]).Array[1, 60].Seeded().Sample(actions =>
+    public void Memory_is_bounded_and_is_released_eventually_and_no_request_keeps_waiting() =>
+        Gen.Select(Gen.Int[0, 3], Gen.Int[0, 7], Gen.Long[2, 300]).Array[1, 60].Seeded().Sample(actions =>
         {
-            var budget = new ResponseBudget(6 * Small, maxReading: 3);
-            var calls = new (ResponseReservation Share, Task Taken)?[8];
-            foreach (var (action, at, size) in actions)
+            const long MaxBytes = 1L << 40;
+            var budget = new ResponseBudget(MaxBytes, maxReading: 2);
+            var ballast = Read(budget, (MaxBytes / Small) - 200);
+            var calls = new ResponseReservation?[8];
+            foreach (var (action, at, size) in actions.Where(step => calls[step.Item2] is null or { IsTaken: true }))
             {
-                switch (action)
+                if (action < 2)
                 {
-                    case 0 when calls[at] is null:
-                        var share = new ResponseReservation(budget);
-                        calls[at] = (share, share.TryTake() ? Task.CompletedTask : share.Take(Cancellation));
-                        break;
-                    case 1 when calls[at] is { Share.IsTaken: true } reading:
-                        reading.Share.GrowTo(size * Small);
-                        break;
-                    case 2 when calls[at] is { Share.IsTaken: true } read:
-                        read.Share.EndReading();
-                        break;
-                    case 3 when calls[at] is { Share.IsTaken: true } sent:
-                        sent.Share.Dispose();
-                        calls[at] = null;
-                        break;
+                    var call = calls[at] ??= new ResponseReservation(budget, copies: 1);
+                    var failure = Record.Exception(() => call.Reserve((action == 0 ? size : 2 + (size % 10)) * Small));
+                    _ = failure is null ? null : call.WaitForMemory(Cancellation);
                 }
+                else if (action == 2)
+                {
+                    calls[at]?.EndReading();
+                }
+                else
+                {
+                    calls[at]?.Dispose();
+                    calls[at] = null;
+                }
+
+                Assert.InRange(budget.Bytes, 0, MaxBytes + ((300 + (8 * 16)) * Small));
             }
 
             // Each completed call admits others, until none is left.
-            while (Array.FindIndex(calls, static call => call is { Share.IsTaken: true }) is >= 0 and var done)
+            while (Array.Find(calls, static call => call is { IsTaken: true }) is { } done)
             {
-                calls[done]!.Value.Share.Dispose();
-                calls[done] = null;
+                done.Dispose();
             }
 
-            Assert.All(calls, static call => Assert.Null(call));
+            ballast.ReleaseSent(MaxBytes);
             Assert.Equal((0L, 0), (budget.Bytes, budget.WaitingCount));
         }, iter: 2000);
 
-    [Theory]
-    [InlineData(4, 8)]
-    [InlineData(400, 1)]
-    public void Several_pages_are_read_at_a_time_unless_they_are_huge(int mebibytes, int admitted)
+    private static ResponseReservation Read(ResponseBudget budget, long mebibytes)
     {
-        var budget = new ResponseBudget(1000 * Small, maxReading: 1);
-        Assert.Equal(admitted, Enumerable.Range(0, 20).Count(_ => new ResponseReservation(budget).TryTake(mebibytes * Small)));
+        var reservation = new ResponseReservation(budget, copies: 1);
+        reservation.Reserve(mebibytes * Small);
+        reservation.EndReading();
+        return reservation;
     }
 
-    [Fact]
-    public void Only_one_underestimated_page_may_exceed_the_budget()
+    private static (ResponseReservation Reservation, Task Admitted) Wait(ResponseBudget budget, int mebibytes)
     {
-        var budget = new ResponseBudget(1000 * Small, maxReading: 1);
-        using ResponseReservation first = new(budget), second = new(budget);
-        Assert.True(first.TryTake(2 * Small) && second.TryTake(2 * Small));
-        first.Reserve(200 * Small);
-        second.Reserve(200 * Small);
-        first.Reserve(2000 * Small);
-        Assert.Equal(EtcdError.TooManyRequests, Assert.Throws<EtcdException>(() => second.Reserve(300 * Small)).Error);
+        var reservation = new ResponseReservation(budget, copies: 1);
+        Assert.Throws<RetryException>(() => reservation.Reserve(mebibytes * Small));
+        return (reservation, reservation.WaitForMemory(Cancellation).WaitAsync(Generous, Cancellation));
     }
 }

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Grains.Responses;
 using Granary.Grains.Watches;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -61,7 +62,7 @@ public sealed class WatchBudgetTests
         var evicted = 0;
         for (var round = 0; round < 3; round++)
         {
-            evicted += Enumerable.Range(1, WatchStall.ChecksUntilEviction - 1).Sum(_ => streams.EvictStalled());
+            evicted += Enumerable.Range(1, Stall.WatchSeconds - 1).Sum(_ => streams.EvictStalled());
             slow.Stall.RecordProgress();
         }
 

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Net;
 using Google.Protobuf;
 using Granary.Protos;
 using Granary.TestSupport;
@@ -17,7 +16,6 @@ public sealed class LargeResponseTests
     private const int Values = 50;
     private const int ValueBytes = 1_000_000;
     private const int Callers = 60;
-    private const int MaxAttempts = 10;
     private const long Budget = 256 << 20;
 
     // A response that has started is finished, and completed ones remain as garbage for a while, longer when the collector gets little CPU.
@@ -175,16 +173,21 @@ public sealed class LargeResponseTests
         await using var server = await TestSupport.Server.Start(
             Product.Granary, Cancellation, "--engine=memory", "--answer-memory-bytes=1048576");
         await Fill(server);
-        using (await TakeTheBudget(server))
-        {
-            var answer = await new KV.KVClient(server.Channel).RangeAsync(
-                Everything, deadline: DateTime.UtcNow + Extended, cancellationToken: Cancellation);
-            Assert.Equal(Values, answer.Count);
-        }
+        using var stalled = await TakeTheBudget(server);
+
+        var response = await new KV.KVClient(server.Channel).RangeAsync(
+            Everything, deadline: DateTime.UtcNow + Extended, cancellationToken: Cancellation);
+
+        Assert.Equal(Values, response.Count);
+        var failure = await Assert.ThrowsAnyAsync<Exception>(() => stalled.Content.CopyToAsync(Stream.Null, Cancellation));
+        Assert.Contains("REFUSED_STREAM", failure.ToString());
+        Assert.Contains("Ended /etcdserverpb.KV/Range of ipv4:127.0.0.1", server.Log);
+        var metrics = await PlainHttp.Get(server.Address + "/metrics", Cancellation);
+        Assert.Matches("""grpc_server_handled_total\{(?=.*"Unavailable")(?=.*"Range").*\} 1\b""", metrics);
     }
 
     /// <summary>Requests all keys, and does not read the response until the result is disposed. That uses the whole budget.</summary>
-    private static async Task<IDisposable> TakeTheBudget(TestSupport.Server server)
+    private static async Task<Unread> TakeTheBudget(TestSupport.Server server)
     {
         var slow = Channels.RawHttp2(server.Address);
         using var request = new HttpRequestMessage(HttpMethod.Post, server.Address + "/etcdserverpb.KV/Range")
@@ -216,7 +219,7 @@ public sealed class LargeResponseTests
         var idle = ServerMemory.Resident(server);
         ServerMemory.ForgetPeak(server);
         var start = Stopwatch.GetTimestamp();
-        var large = Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => RetryTimeouts(() => call(server))));
+        var large = Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => call(server)));
         var kv = new KV.KVClient(server.Channel);
         var small = new ConcurrentBag<TimeSpan>();
         while (!large.IsCompleted)
@@ -239,26 +242,6 @@ public sealed class LargeResponseTests
             () => Task.FromResult(ServerMemory.Resident(server) < idle + (128 << 20)),
             TimeSpan.FromSeconds(60),
             Cancellation);
-    }
-
-    // A response waits for the memory of all earlier ones, which on a busy machine takes longer than the request timeout.
-    private static async Task<long> RetryTimeouts(Func<Task<long>> call)
-    {
-        for (var attempt = 1; ; attempt++)
-        {
-            try
-            {
-                return await call();
-            }
-            catch (Exception exception) when (attempt < MaxAttempts && IsTimeout(exception))
-            {
-                TestContext.Current.TestOutputHelper!.WriteLine($"attempt {attempt} has timed out");
-            }
-        }
-
-        static bool IsTimeout(Exception exception) => exception
-            is RpcException { Status.Detail: "etcdserver: request timed out" }
-            or HttpRequestException { StatusCode: HttpStatusCode.ServiceUnavailable };
     }
 
     private static async Task Fill(TestSupport.Server server)
@@ -288,6 +271,8 @@ public sealed class LargeResponseTests
     /// <summary>A response that stays unread for as long as it is referenced.</summary>
     private sealed class Unread(HttpClient client, HttpResponseMessage answer) : IDisposable
     {
+        public HttpContent Content => answer.Content;
+
         public void Dispose()
         {
             answer.Dispose();

@@ -8,7 +8,7 @@ using static Granary.TestSupport.Http2Frames;
 
 namespace Granary.Server.Tests.Connections;
 
-/// <summary>Frames that a client sends on a stream after it has reset that stream.</summary>
+/// <summary>Frames that a client sends on a stream after either side has reset that stream.</summary>
 public sealed class LateFrameTests
 {
     private const int MaxFrameBytes = 16 << 10;
@@ -83,6 +83,25 @@ public sealed class LateFrameTests
             }
 
             Assert.Equal([.. before, .. Frame(0xef, 0, 0, "late"u8), .. after], seen);
+        }
+    }
+
+    [Fact]
+    public void After_a_reset_by_the_server_only_data_is_ignored_however_that_reset_was_written()
+    {
+        byte[] output = [.. Frame(Data, 0, 3, Reset(3)), .. Frame(Data, 0, 3, []), .. Reset(1), .. Frame(Data, 0, 3, "more"u8)];
+        byte[] kept = [.. Frame(Data, 0, 3, "kept"u8), .. Reset(1)];
+        for (var size = 1; size <= output.Length; size++)
+        {
+            var pipe = new Pipe();
+            var frames = new LateFrames();
+            var transport = new LateFrameTransport(new DuplexPipe(pipe.Reader, pipe.Writer), frames);
+            output.Chunk(size).ToList().ForEach(part => transport.Output.Write(part));
+            byte[] input = [.. Beginning(0), .. Frame(Data, 0, 1, "late"u8), .. kept];
+
+            frames.Inspect(new ReadOnlySequence<byte>(input));
+
+            Assert.Equal([.. Beginning(0), .. Frame(0xef, 0, 0, "late"u8), .. kept], input);
         }
     }
 

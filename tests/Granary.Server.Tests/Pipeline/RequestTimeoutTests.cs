@@ -155,9 +155,9 @@ public sealed class RequestTimeoutTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_wait_for_response_memory_counts_also_for_long_work()
+    public async Task The_wait_for_response_memory_does_not_count()
     {
-        var large = new PutRequest { Key = First, Value = ByteString.CopyFrom(new byte[2 * ResponseBudget.SmallBytes]) };
+        var large = new PutRequest { Key = First, Value = ByteString.CopyFrom(new byte[17 * ResponseReservation.SmallBytes]) };
         await Service<RequestDeadlines>().Run(deadline => Service<Keyspace>().Put(large, Caller.Server, deadline), Cancellation);
         var (budget, revision) = (Service<ResponseBudget>(), Service<Replica>().State.Revision);
         using var other = new ResponseReservation(budget);
@@ -166,10 +166,11 @@ public sealed class RequestTimeoutTests : IAsyncLifetime
         Task<EtcdException?>[] calls = [Call(Scan), Call(Reads[2]), Call(deletion)];
         await Until("all wait for memory", () => budget.WaitingCount == calls.Length);
 
-        await AssertTimeOut(calls, outcomeUnknown: null);
-
-        await Until("none waits any longer", () => budget.WaitingCount == 0);
+        _time.Advance(10 * Limit);
         Assert.Equal(revision, Service<Replica>().State.Revision);
+        other.Dispose();
+
+        Assert.All(await Task.WhenAll(calls).WaitAsync(Generous, Cancellation), Assert.Null);
     }
 
     [Fact]

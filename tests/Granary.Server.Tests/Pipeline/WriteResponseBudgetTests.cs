@@ -34,7 +34,7 @@ public sealed class WriteResponseBudgetTests
         var budget = new ResponseBudget(maxBytes: 1, maxReading: 1);
         using var other = new ResponseReservation(budget);
         using var reservation = new ResponseReservation(budget, copies: 1);
-        Assert.True(other.TryTake());
+        other.Reserve(ValueBytes);
         server.Leadership.LogsOrigins = true;
         server.Leadership.IsFollower = !isRebuilt;
 

@@ -1,3 +1,4 @@
+using Granary.Grains.Responses;
 using Granary.Grains.Watches;
 using Granary.Protos;
 using Granary.TestSupport;
@@ -107,7 +108,7 @@ public sealed class ManyWatchersTests : IDisposable
 
         bool AreAllEvicted()
         {
-            for (var check = 0; check < WatchStall.ChecksUntilEviction / 10; check++)
+            for (var check = 0; check < Stall.WatchSeconds / 10; check++)
             {
                 streams.EvictStalled();
             }

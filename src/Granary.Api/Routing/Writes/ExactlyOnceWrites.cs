@@ -65,7 +65,7 @@ internal sealed class ExactlyOnceWrites(
             catch (RetryException retry)
             {
                 var token = deadline.Token;
-                await (retry.Reason == RetryReason.NoMemory ? write.Reservation!.Take(token) : calls.Pause(leader, token));
+                await (retry.Reason == RetryReason.NoMemory ? deadline.WaitForMemory(write.Reservation!) : calls.Pause(leader, token));
             }
             finally
             {

@@ -25,7 +25,7 @@ internal sealed class LeaderWrites(ILeadership leadership, ExactlyOnceWrites wri
         {
             if (write.Reservation is { } reservation)
             {
-                await WriteResponses.Charge(response, reservation, deadline.Token);
+                await WriteResponses.Charge(response, reservation, deadline);
             }
 
             using var span = GrainTrace.StartWait(LocalApply);

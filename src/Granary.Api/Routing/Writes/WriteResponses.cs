@@ -25,7 +25,7 @@ internal static class WriteResponses
             }
             catch (RetryException) when (reservation is not null)
             {
-                await WaitForMemory(reservation, deadline.Token);
+                await WaitForMemory(reservation, deadline);
             }
             catch (EtcdException)
             {
@@ -36,22 +36,25 @@ internal static class WriteResponses
     }
 
     /// <summary>Reserves memory for a response from another silo, before it is encoded for the client.</summary>
-    public static async ValueTask Charge(IMessage response, ResponseReservation reservation, CancellationToken cancellationToken)
-    {
-        var bytes = response.CalculateSize();
-        if (bytes > ResponseBudget.SmallBytes)
-        {
-            await WaitForMemory(reservation, cancellationToken);
-            reservation.GrowTo(bytes);
-            reservation.EndReading();
-        }
-    }
-
-    private static async Task WaitForMemory(ResponseReservation reservation, CancellationToken cancellationToken)
+    public static async ValueTask Charge(IMessage response, ResponseReservation reservation, RequestDeadline deadline)
     {
         try
         {
-            await reservation.Take(cancellationToken);
+            reservation.Reserve(response.CalculateSize());
+        }
+        catch (RetryException)
+        {
+            await WaitForMemory(reservation, deadline);
+        }
+
+        reservation.EndReading();
+    }
+
+    private static async Task WaitForMemory(ResponseReservation reservation, RequestDeadline deadline)
+    {
+        try
+        {
+            await deadline.WaitForMemory(reservation);
         }
         catch (EtcdException)
         {

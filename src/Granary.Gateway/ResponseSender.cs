@@ -1,15 +1,20 @@
 using Granary.Api.Calls;
+using Granary.Grains.Responses;
 
 namespace Granary.Gateway;
 
-/// <summary>Writes the messages of a stream to the body of an HTTP response, at the client's pace.</summary>
-internal static class StreamedBody
+/// <summary>Writes messages to the body of an HTTP response in chunks, at the client's pace.</summary>
+/// <remarks>By itself, Kestrel would copy a whole message into pooled memory that it never releases.</remarks>
+internal static class ResponseSender
 {
+    /// <summary>The unsent bytes of a response from which a flush waits. With less, a snapshot stalls every few frames.</summary>
+    public const int BufferBytes = 256 << 10;
+
     // How long a canceled write may still wait for the client. A client that reads then receives the call's status.
     private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(2);
 
-    // Kestrel holds a copy of this much for each stream whose client does not read.
-    private const int MinFlushBytes = 64 << 10;
+    /// <summary>Writes a whole body.</summary>
+    public static Task Write(ReadOnlyMemory<byte> body, HttpContext http) => Write(http, target => target.Copy(body), default);
 
     /// <summary>Writes and flushes one message. A failure aborts the response, because nothing can follow half a message.</summary>
     /// <exception cref="OperationCanceledException">The token was canceled, or the client has disconnected.</exception>
@@ -23,7 +28,7 @@ internal static class StreamedBody
                 await http.Response.StartAsync(http.RequestAborted);
             }
 
-            var flushBytes = Math.Max(MinFlushBytes, http.Features.Get<PacingFeature>()?.FlushBytes() ?? 0);
+            var flushBytes = http.Features.Get<FlushBudget>()?.Bytes ?? BufferBytes;
             await encode(new PacedWriter(http.Response.BodyWriter, flushBytes, SendChunk));
             await Flush(http, cancellationToken);
         }
@@ -36,7 +41,7 @@ internal static class StreamedBody
         async ValueTask SendChunk()
         {
             await Flush(http, cancellationToken);
-            PacingFeature.ReportProgress(http);
+            http.Features.Get<Stall>()?.RecordProgress();
         }
     }
 

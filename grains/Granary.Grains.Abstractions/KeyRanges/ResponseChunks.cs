@@ -1,10 +1,9 @@
 using System.Buffers;
 
-namespace Granary.Grains.KeyRanges.Reads;
+namespace Granary.Grains.KeyRanges;
 
 /// <summary>Buffers the bytes of a large response until they are sent.</summary>
-/// <param name="budget">Pools the chunks for later responses. A garbage collection after every few responses would take as long as reading them.</param>
-public sealed class ResponseChunks(ResponseBudget budget) : IBufferWriter<byte>
+public sealed class ResponseChunks(ArrayPool<byte> pool) : IBufferWriter<byte>
 {
     // The fields before a response's key-values are small.
     private const int FirstChunkBytes = 4096;
@@ -28,7 +27,7 @@ public sealed class ResponseChunks(ResponseBudget budget) : IBufferWriter<byte>
         if (_current.Length - _length < Math.Max(sizeHint, 1))
         {
             EndChunk();
-            _current = Bytes == 0 && sizeHint <= FirstChunkBytes ? new byte[FirstChunkBytes] : budget.TakeChunk(sizeHint);
+            _current = Bytes == 0 && sizeHint <= FirstChunkBytes ? new byte[FirstChunkBytes] : pool.Rent(sizeHint);
             Interlocked.Add(ref _heldBytes, _current.Length);
         }
 
@@ -53,9 +52,11 @@ public sealed class ResponseChunks(ResponseBudget budget) : IBufferWriter<byte>
 
             // Deliberately skipped if the enumeration is abandoned, because the writer may not have noticed the cancellation yet.
             Interlocked.Add(ref _heldBytes, -chunk.Bytes.Length);
-            budget.ReleaseChunk(chunk.Bytes);
+            pool.Return(chunk.Bytes);
         }
     }
+
+    internal void Clear() => Bytes -= Take().Sum(static part => (long)part.Length);
 
     private void EndChunk()
     {
