@@ -22,6 +22,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
 
     // This store's part of the silo's figures.
     private long _bytes;
+    private long _passingBytes;
     private int _reading;
     private int _waiting;
     private long _largeCount;
@@ -125,6 +126,8 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         }
     }
 
+    private static long PassingBytesOf(ResponseReservation reservation) => reservation.IsPassing ? reservation.ChargedBytes : 0;
+
     private void Discard(ResponseReservation reservation)
     {
         Chunks.AddGarbage(reservation.EncodedKeyValues?.HeldBytes ?? reservation.ChargedBytes);
@@ -136,13 +139,15 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     {
         var bytes = reservation.Copies * reservation.Bytes;
         var isReading = reservation.IsReading || (isFirstInLine && MayRead);
-        var othersPassing = Silo.PassingBytes - (reservation.IsPassing ? reservation.ChargedBytes : 0);
-        if (!isReading && (reservation.Bytes > MaxPassingBytes || othersPassing + (headroom * bytes) > maxBytes / 4))
+        var limit = maxBytes / 4 / Divisor;
+        var free = Math.Min(limit - _passingBytes, (maxBytes / 4) - Silo.PassingBytes) + PassingBytesOf(reservation);
+        var toPass = Math.Max(bytes, Math.Min(headroom * bytes, limit));
+        if (!isReading && (reservation.Bytes > MaxPassingBytes || toPass > free))
         {
             return false;
         }
 
-        Charge(reservation, isReading ? bytes : headroom * bytes, isPassing: !isReading, isReading);
+        Charge(reservation, isReading ? bytes : toPass, isPassing: !isReading, isReading);
         return true;
     }
 
@@ -166,7 +171,9 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         Silo.Reading += readers;
         _bytes += bytes - reservation.ChargedBytes;
         Silo.Bytes += bytes - reservation.ChargedBytes;
-        Silo.PassingBytes += (isPassing ? bytes : 0) - (reservation.IsPassing ? reservation.ChargedBytes : 0);
+        var passing = (isPassing ? bytes : 0) - PassingBytesOf(reservation);
+        _passingBytes += passing;
+        Silo.PassingBytes += passing;
         reservation.ChargedBytes = bytes;
         reservation.IsPassing = isPassing;
         reservation.IsReading = isReading;

@@ -8,16 +8,15 @@ internal interface IStoreAdministration
 {
     /// <param name="request">The request.</param>
     /// <param name="rootHash">The hash of its root password; null if it has none.</param>
-    /// <param name="isAuthEnabled">Whether the default store has authentication.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     Task<StoreCreateResponse> Create(
-        StoreCreateRequest request, ByteString? rootHash, bool isAuthEnabled, CancellationToken cancellationToken);
+        StoreCreateRequest request, ByteString? rootHash, CancellationToken cancellationToken);
 
     Task<StoreUploadResponse> Upload(StoreUploadRequest request, CancellationToken cancellationToken);
 
     Task<StoreListResponse> List(StoreListRequest request, CancellationToken cancellationToken);
 
-    Task<StoreSetResponse> Set(StoreSetRequest request, bool isAuthEnabled, CancellationToken cancellationToken);
+    Task<StoreSetResponse> Set(StoreSetRequest request, CancellationToken cancellationToken);
 
     Task<StoreDeleteResponse> Delete(StoreDeleteRequest request, CancellationToken cancellationToken);
 

@@ -5,14 +5,13 @@ using Granary.Api.Membership;
 using Granary.Api.Routing;
 using Granary.Mvcc.Errors;
 using Granary.Protos.Admin;
-using Granary.Storage.Replicas;
 using Grpc.Core;
 
 namespace Granary.Api.Services;
 
 /// <summary>Granary's own service for named stores. It authorizes the requests, and the host carries them out.</summary>
 internal sealed class StoreAdminService(
-    Replica replica, Callers callers, Passwords passwords, LocalMember member, ApiOptions options, IStoreAdministration? stores = null)
+    Callers callers, Passwords passwords, LocalMember member, ApiOptions options, IStoreAdministration? stores = null)
 {
     private const int HeaderField = 1;
 
@@ -20,7 +19,7 @@ internal sealed class StoreAdminService(
     {
         EtcdException.ThrowIf(Passwords.Check(request.RootPassword));
         var hash = request.RootPassword.Length == 0 ? null : await passwords.Hash(request.RootPassword, call.CancellationToken);
-        return await admin.Create(request, hash, replica.State.Auth.IsEnabled, call.CancellationToken);
+        return await admin.Create(request, hash, call.CancellationToken);
     });
 
     public Task<StoreUploadResponse> StoreUpload(StoreUploadRequest request, CallContext call) =>
@@ -30,7 +29,7 @@ internal sealed class StoreAdminService(
         Serve(call, admin => admin.List(request, call.CancellationToken));
 
     public Task<StoreSetResponse> StoreSet(StoreSetRequest request, CallContext call) =>
-        Serve(call, admin => admin.Set(request, replica.State.Auth.IsEnabled, call.CancellationToken));
+        Serve(call, admin => admin.Set(request, call.CancellationToken));
 
     public Task<StoreDeleteResponse> StoreDelete(StoreDeleteRequest request, CallContext call) =>
         Serve(call, admin => admin.Delete(request, call.CancellationToken));

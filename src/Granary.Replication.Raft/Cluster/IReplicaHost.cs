@@ -9,6 +9,9 @@ public interface IReplicaHost
     /// <summary>Whether this replica accepts clients, or still has their connections.</summary>
     bool HasClients { get; }
 
+    /// <summary>Whether the store relies on this replica. Otherwise it may fail, so that another member is tried.</summary>
+    bool IsEstablished { get; }
+
     /// <summary>Whether a vote for this replica would put the store at risk now.</summary>
     bool DeclinesVote { get; }
 

@@ -52,9 +52,9 @@ internal sealed class MemberFeeds(
         var voters = log.Voters.Ids;
         var fullVoters = voters.Where(id => state.Find(id) is not { IsWitness: true });
 
-        // While a vote passes from one member to another, these stand in for the missing voter.
+        // While a vote passes from one member to another, these stand in for the missing voter. Each has loaded a replica.
         var withoutVote = state.Members
-            .Where(row => row is { IsLearner: false, IsLeaving: false, IsWitness: false } && row.HasStarted() && !voters.Contains(row.Id))
+            .Where(row => row is { IsLearner: false, IsLeaving: false, Silo.Length: > 0 } && !voters.Contains(row.Id))
             .Select(static row => row.Id);
         return Matches(fullVoters).Concat(Matches(withoutVote)).Take((voters.Count / 2) + 1).DefaultIfEmpty().Min();
 

@@ -30,6 +30,7 @@ internal sealed partial class ReplicaFetcher(
 {
     // A source that has failed this often in a row is abandoned for another one.
     private const int MaxAttempts = 10;
+    private const int MaxFailedTransfers = 3;
 
     private static readonly TimeSpan ChunkTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
@@ -37,6 +38,7 @@ internal sealed partial class ReplicaFetcher(
 
     private readonly Lock _gate = new();
     private Task _fetching = Task.CompletedTask;
+    private int _failedTransfers;
 
     /// <summary>Completes when the transfer in progress has ended.</summary>
     public Task Fetching => Volatile.Read(ref _fetching);
@@ -116,6 +118,7 @@ internal sealed partial class ReplicaFetcher(
             return;
         }
 
+        RequireSpace(new FileInfo(options.Directory.SnapshotPath).Length);
         var start = options.Clock.GetTimestamp();
         var progress = new MessageThrottle(options.Clock, ProgressInterval);
         stored.Durable = StoredReplica.Nothing;
@@ -134,10 +137,19 @@ internal sealed partial class ReplicaFetcher(
         Log.Loaded(logger, lastRecord.Value, options.Clock.GetElapsedTime(start).TotalSeconds);
     });
 
+    private void RecordFailure(string reason)
+    {
+        Log.Failed(logger, reason);
+        if (options.Host is { IsEstablished: false } && ++_failedTransfers >= MaxFailedTransfers)
+        {
+            throw new EngineFailedException($"the transfer of the store keeps failing: {reason}");
+        }
+    }
+
     // The placement has checked the space, but the store or its neighbors may have grown since.
     private void RequireSpace(long bytes)
     {
-        if (options.Host?.HasSpaceToLoad(bytes) is false)
+        if (options.Host is { IsEstablished: false } host && !host.HasSpaceToLoad(bytes))
         {
             throw new EngineFailedException("this member has too little disk space for the store: free some, or move the replica");
         }
@@ -158,7 +170,7 @@ internal sealed partial class ReplicaFetcher(
             }
             catch (IOException exception)
             {
-                Log.Failed(logger, exception.Message);
+                RecordFailure(exception.Message);
             }
         }
 
@@ -205,7 +217,7 @@ internal sealed partial class ReplicaFetcher(
 
         if (request.Number > 0)
         {
-            Log.Failed(logger, $"member {source:x} has stopped sending it");
+            RecordFailure($"member {source:x} has stopped sending it");
         }
     }
 

@@ -38,10 +38,12 @@ internal sealed class FailureClocks(TimeProvider clock)
                 next[member] = isEnding ? failure with { Counted = TimeSpan.Zero } : failure;
             }
 
-            // A replica's time runs until it has joined, because one that fails in each attempt seems healthy in between.
+            // A replica that fails in each attempt seems healthy in between. So its silences add up, and after an error all time counts.
             foreach (var replica in joining.Where(replica => _failures.ContainsKey(replica.Id) || !observed.IsReliable(replica)))
             {
-                next[replica.Id] = Continue(replica.Id, added);
+                var hasError = _failures.GetValueOrDefault(replica.Id).HasError || observed.ReportOf(replica) is { Error.Length: > 0 };
+                var isFailing = hasError || !observed.IsReliable(replica);
+                next[replica.Id] = Continue(replica.Id, isFailing ? added : TimeSpan.Zero) with { HasError = hasError };
             }
 
             _failures = next;
@@ -52,5 +54,5 @@ internal sealed class FailureClocks(TimeProvider clock)
     private Failure Continue(ulong id, TimeSpan added) =>
         _failures.TryGetValue(id, out var failure) ? failure with { Counted = failure.Counted + added } : new(_recordedAt, TimeSpan.Zero);
 
-    private readonly record struct Failure(long StartedAt, TimeSpan Counted);
+    private readonly record struct Failure(long StartedAt, TimeSpan Counted, bool HasError = false);
 }

@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Granary.Hosting.NamedStores.Routing;
 using Granary.Protos.Admin;
 using Granary.Replication.Raft.Cluster;
@@ -10,9 +9,6 @@ namespace Granary.Hosting.NamedStores.Administration;
 /// <summary>The catalog, with what the members report about their replicas, ports and resources.</summary>
 internal sealed class ClusterSurvey(ClusterState state, MemberObservations observed)
 {
-    private const string Outdated =
-        "has not confirmed the last change of a store's access. If it runs, it may still admit the former clients: reconnect or stop it";
-
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(1);
 
     public ClusterState State => state;
@@ -20,10 +16,6 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
     public MemberObservations Observed => observed;
 
     private Dictionary<ulong, StoreHealth> Health => field ??= StoreHealth.Assess(state, observed);
-
-    private ILookup<ByteString, string> StoresByCa => field ??= state.LiveStores()
-        .SelectMany(static store => store.TrustedCas.Select(ca => (Ca: ca, store.Name)))
-        .ToLookup(static one => one.Ca, static one => one.Name);
 
     private IEnumerable<MemberRow> Hosts =>
         state.Members.Where(static row => !row.IsWitness).OrderBy(row => state.NameOf(row.Id), StringComparer.Ordinal);
@@ -36,10 +28,11 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
         return new ClusterSurvey(catalog.State, await catalog.Survey(port, cancellationToken));
     }
 
-    public bool HasAuth(StoreRow store) =>
-        store.Replicas.Select(observed.ReportOf).MaxBy(static report => (report?.IsLeader, report?.Revision)) is { HasAuth: true };
+    /// <summary>Whether a store is known to have no authentication.</summary>
+    public bool LacksAuth(StoreRow store) =>
+        store.Replicas.Select(observed.ReportOf).MaxBy(static report => (report?.IsLeader, report?.Revision)) is { LacksAuth: true };
 
-    public IEnumerable<string> OutdatedMembers() => observed.Outdated.Select(member => $"member {state.NameOf(member)} {Outdated}");
+    public IEnumerable<string> OutdatedMembers() => observed.Outdated.Select(member => $"member {state.NameOf(member)} {Outdated(member)}");
 
     public IEnumerable<string> ErrorsOfPort(int port) =>
         from host in Hosts
@@ -104,12 +97,6 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
         status.Load = LoadOf(store);
         status.State = Health[store.Id].State;
         status.Condition = Health[store.Id].Condition;
-        var sharing = store.TrustedCas.SelectMany(ca => StoresByCa[ca]).FirstOrDefault(other => other != store.Name);
-        if (sharing is not null && store.AllowedClients.Count == 0)
-        {
-            status.Condition.Warnings.Add($"it shares a CA with {sharing}, and admits that store's clients: --allow-client selects some");
-        }
-
         return status;
     }
 
@@ -128,11 +115,15 @@ internal sealed class ClusterSurvey(ClusterState state, MemberObservations obser
         };
     }
 
+    private string Outdated(ulong member) => observed.ReportOf(member) is { HasEnforcedSequence: false }
+        ? "cannot confirm the last change of a store's access until it is upgraded. It has the change if it reaches the leader"
+        : "has not confirmed the last change of a store's access. If it runs, it may still admit the former clients: reconnect or stop it";
+
     private IEnumerable<string> WarningsOf(MemberRow host)
     {
         if (observed.Outdated.Contains(host.Id))
         {
-            yield return $"it {Outdated}";
+            yield return $"it {Outdated(host.Id)}";
         }
 
         if (QuotaWarnings.OfMember(state, host.Id, observed.ReportOf(host.Id)) is { } warning)

@@ -17,11 +17,12 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
 
     private StoreCatalog Catalog => environment.Catalog;
 
+    private StoreValidation Validation => field ??= ActivatorUtilities.CreateInstance<StoreValidation>(environment.Services);
+
     public async Task<StoreCreateResponse> Create(
-        StoreCreateRequest request, ByteString? rootHash, bool isAuthEnabled, CancellationToken cancellationToken)
+        StoreCreateRequest request, ByteString? rootHash, CancellationToken cancellationToken)
     {
-        var validation = new StoreValidation(environment.Options, isAuthEnabled);
-        var id = await new StoreCreation(environment, request, rootHash, validation).Run(cancellationToken);
+        var id = await new StoreCreation(environment, request, rootHash, Validation).Run(cancellationToken);
         var response = new StoreCreateResponse();
         for (var start = Stopwatch.GetTimestamp(); !request.DryRun; await Task.Delay(PollInterval, cancellationToken))
         {
@@ -56,33 +57,26 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
             .OrderBy(static store => store.Name, StringComparer.Ordinal).ThenBy(static store => store.PurgeAt);
         return new StoreListResponse
         {
-            Stores = { stores.Select(survey.StatusOf) },
+            Stores = { stores.Select(store => StatusOf(store, survey)) },
             Members = { survey.Members() },
             CompactsByRevision = environment.Options.AutoCompactionMode == AutoCompactionMode.Revision,
             ClusterVersion = survey.State.Version,
         };
     }
 
-    public async Task<StoreSetResponse> Set(StoreSetRequest request, bool isAuthEnabled, CancellationToken cancellationToken)
+    public async Task<StoreSetResponse> Set(StoreSetRequest request, CancellationToken cancellationToken)
     {
         var settings = request.Settings ?? new();
-        var validation = new StoreValidation(environment.Options, isAuthEnabled);
         var survey = await ClusterSurvey.Take(Catalog, settings.Port, cancellationToken);
         var changed = (await Catalog.Change(survey.Observed, Edit, cancellationToken)).FindStore(request.Name)!;
-        var status = await StatusOf(changed.Id, request.Name, cancellationToken);
-        if (validation.IsUnprotected(changed) && !survey.HasAuth(changed))
-        {
-            status.Condition.Warnings.Add("it is open to all clients of this cluster: pass --allow-client, or enable its authentication");
-        }
-
-        return new StoreSetResponse { Store = status };
+        return new StoreSetResponse { Store = await StatusOf(changed.Id, request.Name, cancellationToken) };
 
         void Edit(CatalogEdit edit)
         {
             var store = edit.Store(request.Name);
             var before = store.Clone();
             StoreRowSettings.Apply(settings, store, environment.Options);
-            validation.Check(edit.State, before, store, survey.HasAuth(store));
+            Validation.Check(edit.State, before, store, hasAuth: !survey.LacksAuth(store));
             if (store.Port != before.Port)
             {
                 survey.RequireFree(store.Port);
@@ -178,8 +172,15 @@ internal sealed class StoreAdministration(StoreEnvironment environment) : IStore
     private async Task<StoreStatus> StatusOf(ulong id, string name, CancellationToken cancellationToken)
     {
         var survey = await ClusterSurvey.Take(Catalog, port: 0, cancellationToken);
-        var status = survey.StatusOf(survey.State.FindStore(id) ?? throw CatalogErrors.NoStore(name));
+        var status = StatusOf(survey.State.FindStore(id) ?? throw CatalogErrors.NoStore(name), survey);
         status.Condition.Warnings.Add(survey.OutdatedMembers());
+        return status;
+    }
+
+    private StoreStatus StatusOf(StoreRow store, ClusterSurvey survey)
+    {
+        var status = survey.StatusOf(store);
+        status.Condition?.Warnings.Add(Validation.WarningsOf(store, survey.LacksAuth(store)));
         return status;
     }
 

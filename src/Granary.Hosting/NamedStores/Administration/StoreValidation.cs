@@ -5,17 +5,27 @@ using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
 using Granary.Security.Tls;
 using Granary.Settings;
+using Granary.Storage.Replicas;
 
 namespace Granary.Hosting.NamedStores.Administration;
 
 /// <summary>Checks a store's settings against each other, the other stores and this member, whichever command has changed them.</summary>
 /// <remarks>A setting that a command leaves as it was is not checked again, so that an expired CA does not block a larger quota.</remarks>
-/// <param name="isAuthEnabled">Whether the default store has authentication.</param>
-internal sealed class StoreValidation(ServerOptions member, bool isAuthEnabled)
+internal sealed class StoreValidation(ServerOptions member, Replica defaultStore, NamedStoreSet stores)
 {
-    /// <summary>Whether the store's settings admit clients that the default store would deny.</summary>
-    public bool IsUnprotected(StoreRow store) =>
-        (isAuthEnabled || member.Tls.RequiresClientCertificate) && store.AllowedClients.Count == 0 && store.TrustedCas.Count == 0;
+    /// <summary>The risks of accepted settings. They also cover an undeleted store, and later changes of the default store.</summary>
+    public IEnumerable<string> WarningsOf(StoreRow store, bool lacksAuth)
+    {
+        if (lacksAuth && IsUnprotected(store))
+        {
+            yield return "it is open to all clients of this cluster: pass --allow-client, or enable its authentication";
+        }
+
+        if (store.AllowedClients.Count == 0 && stores.Router.Chains.SharingWith(store.Name) is { } other)
+        {
+            yield return $"it shares a CA with {other}, and admits that store's clients: --allow-client selects some";
+        }
+    }
 
     /// <param name="before">Null for a new store.</param>
     /// <param name="hasAuth">Whether the store has authentication.</param>
@@ -62,9 +72,8 @@ internal sealed class StoreValidation(ServerOptions member, bool isAuthEnabled)
         var keys = authorities.Select(StoreAuthorities.KeyOf).ToHashSet();
         foreach (var other in state.Stores.Where(other => other.Id != store.Id && other.TrustedCas.Count > 0))
         {
-            var others = CasOf(other);
-            if (!keys.Overlaps(others.Select(StoreAuthorities.KeyOf))
-                && StoreAuthorities.FindOverlap(authorities, others, $"the store {other.Name}") is { } overlap)
+            X509Certificate2Collection others = [.. CasOf(other).Where(ca => !keys.Contains(StoreAuthorities.KeyOf(ca)))];
+            if (StoreAuthorities.FindOverlap(authorities, others, $"the store {other.Name}") is { } overlap)
             {
                 return overlap;
             }
@@ -72,6 +81,9 @@ internal sealed class StoreValidation(ServerOptions member, bool isAuthEnabled)
 
         return null;
     }
+
+    private bool IsUnprotected(StoreRow store) => store is { AllowedClients.Count: 0, TrustedCas.Count: 0 }
+        && (defaultStore.State.Auth.IsEnabled || member.Tls.RequiresClientCertificate);
 
     private void CheckCas(ClusterState state, StoreRow store)
     {
@@ -87,6 +99,13 @@ internal sealed class StoreValidation(ServerOptions member, bool isAuthEnabled)
             var ofServer = member.Tls.TrustedCaFile is { } file ? CertificateFiles.ReadAll(file, "trusted-ca-file") : [];
             var overlap = StoreAuthorities.FindOverlap(authorities, ofServer, StoreAuthorities.ServerFile)
                 ?? FindOverlap(state, store, authorities);
+
+            // That client may be the operator, who could then not undo the change.
+            if (authorities.FirstOrDefault(ca => stores.Router.Chains.IsInUseAtDefaultStore(StoreAuthorities.KeyOf(ca))) is { } used)
+            {
+                overlap ??= $"{used.Subject} is in the chain of a connected client of the default store, which would lose its access";
+            }
+
             if (overlap is not null)
             {
                 throw new FormatException($"{overlap}: give the store a root CA of its own");

@@ -100,6 +100,8 @@ internal sealed partial class ReplicaRunner : IReplicaHost
     // A store that is being created has no availability to protect, and is ready sooner if its replicas vote while they open.
     public bool DeclinesVote => Own.Phase == ReplicaPhase.Leaving || (_row.IsReady && !IsFollowing);
 
+    public bool IsEstablished => Own.ServesClients();
+
     public IEnumerable<ulong> ExpectedVoters => _row.ExpectedVoters().Select(static replica => replica.Id);
 
     private ReplicaRow Own => _row.Find(ReplicaId)!;
@@ -110,11 +112,10 @@ internal sealed partial class ReplicaRunner : IReplicaHost
 
     public bool IsDispensable(ulong replica) => _row.Find(replica)?.IsDispensable() is true;
 
-    // An established replica replaces its own data, and its store may need it.
     public bool HasSpaceToLoad(long bytes)
     {
-        var disk = Own.ServesClients() ? null : _environment.Headroom();
-        return disk is null || disk.ToStore(bytes) <= disk.SpareBytes;
+        var disk = _environment.Headroom();
+        return disk.ToStore(bytes) <= disk.SpareBytes;
     }
 
     public IEnumerable<string> PeerUrlsOf(ulong replica) => _catalog.State.Find(_row.Find(replica)?.Host ?? 0)?.PeerUrls ?? [];
@@ -179,7 +180,7 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             CommitIndex = raft?.Member.Log.CommitIndex.Value ?? 0,
             Voters = { raft?.Member.Log.Voters.Ids ?? [] },
             RetainedBytes = storage?.Replica.Sizes.RetainedBytes ?? 0,
-            HasAuth = state is { Auth.IsEnabled: true },
+            LacksAuth = state is { Auth.IsEnabled: false },
             Alarms = { state?.Alarms.Select(static alarm => alarm.Alarm.ToString().ToUpperInvariant()).Distinct() ?? [] },
         };
     }

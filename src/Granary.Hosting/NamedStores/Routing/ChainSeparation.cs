@@ -28,6 +28,13 @@ internal sealed partial class ChainSeparation(ServerTls? tls, ILogger logger)
 
     public void Forget(ConnectionContext connection) => _admitted.TryRemove(connection, out _);
 
+    public bool IsInUseAtDefaultStore(string key) => !_storesByKey.Contains(key)
+        && _admitted.Any(one => one.Value.ChainKeys.Contains(key) && one.Key.Features.Get<SelectedStore>() is null);
+
+    /// <summary>Another store that has one of a store's CAs; null if there is none.</summary>
+    public string? SharingWith(string store) =>
+        _storesByKey.Where(stores => stores.Contains(store)).SelectMany(static stores => stores).FirstOrDefault(other => other != store);
+
     /// <summary>Adopts the stores' CAs, and cuts the connections that they do not allow.</summary>
     public void Review(ClusterState state, StoreAuthorityCache authorities)
     {

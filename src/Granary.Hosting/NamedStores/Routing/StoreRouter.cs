@@ -34,15 +34,15 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
     private readonly ClientDenials _denials =
         new(environment.Services.GetService<AuditLog>(), environment.Server.Diagnostics.Loggers.CreateLogger<StoreRouter>());
 
-    private readonly ChainSeparation _chains =
-        new(environment.Services.GetService<ServerTls>(), environment.Server.Diagnostics.Loggers.CreateLogger<StoreRouter>());
-
     private readonly Lock _reviewing = new();
     private volatile StoreHostNames _names = new(environment.Options.Stores.UrlPatterns, new ClusterState());
     private volatile bool _isClosed;
     private long _reviewedSequence;
 
     public ClientRelays Relays { get; } = new(environment);
+
+    public ChainSeparation Chains { get; } =
+        new(environment.Services.GetService<ServerTls>(), environment.Server.Diagnostics.Loggers.CreateLogger<StoreRouter>());
 
     /// <summary>The state of the catalog that all connections obey.</summary>
     public long ReviewedSequence => Volatile.Read(ref _reviewedSequence);
@@ -66,7 +66,7 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
     {
         try
         {
-            if (connection.Features.Get<HandshakeAttempt>() is { ChainKeys.Length: > 0 } tls && !_chains.TryAdmit(connection, tls))
+            if (connection.Features.Get<HandshakeAttempt>() is { ChainKeys.Length: > 0 } tls && !Chains.TryAdmit(connection, tls))
             {
                 const string Reason = "the client's certificate is from a CA of another store";
                 await Refuse(connection, next, StoreRoute.Refusing(StatusCode.PermissionDenied, Reason));
@@ -77,7 +77,7 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
         }
         finally
         {
-            _chains.Forget(connection);
+            Chains.Forget(connection);
         }
     }
 
@@ -150,7 +150,7 @@ internal sealed class StoreRouter(StoreEnvironment environment, Func<ulong, Repl
     {
         _names = new StoreHostNames(environment.Options.Stores.UrlPatterns, state);
         _authorities.KeepOnly(state.Stores.Select(static store => store.Id).ToHashSet());
-        _chains.Review(state, _authorities);
+        Chains.Review(state, _authorities);
         var stores = state.LiveStores().ToDictionary(static store => store.Id);
         foreach (var (connection, client) in _routed)
         {
