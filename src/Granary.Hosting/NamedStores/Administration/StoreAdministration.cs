@@ -5,6 +5,7 @@ using Granary.Hosting.Lifetime;
 using Granary.Protos.Admin;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
+using Granary.Replication.Raft.Wire;
 using Granary.Settings;
 
 namespace Granary.Hosting.NamedStores.Administration;
