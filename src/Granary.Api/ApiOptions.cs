@@ -27,6 +27,9 @@ internal sealed record ApiOptions
     /// <summary>The name of the store; null for the default store.</summary>
     public string? StoreName { get; init; }
 
+    /// <summary>Returns whether history is compacted as the quota requires. Null if that never applies.</summary>
+    public Func<bool>? CompactsToFit { get; init; }
+
     /// <summary>Returns a named store's current quota, which is the same at all members.</summary>
     public Func<long>? StoreQuota { get; init; }
 

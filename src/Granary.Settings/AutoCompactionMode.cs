@@ -5,4 +5,7 @@ internal enum AutoCompactionMode
 {
     Periodic,
     Revision,
+
+    /// <summary>Periodic, and in addition whenever the quota needs it.</summary>
+    Adaptive,
 }

@@ -171,17 +171,22 @@ internal static class Flags
         ]),
         new("Keyspace, history and watches",
         [
-            new("auto-compaction-mode", "MODE", "Unit of --auto-compaction-retention: periodic (time) or revision (default: periodic).",
+            new("auto-compaction-mode", "MODE",
+                "How history is compacted: periodic (by time), revision, or adaptive, which is by time, keeps less as the quota fills, " +
+                "and needs no alarm to be disarmed (default: periodic).",
                 (o, v) => o with
                 {
                     AutoCompactionMode = v.ToLowerInvariant() switch
                     {
                         "periodic" => AutoCompactionMode.Periodic,
                         "revision" => AutoCompactionMode.Revision,
-                        _ => throw new FormatException($"\"{v}\" is neither periodic nor revision"),
+                        "adaptive" => AutoCompactionMode.Adaptive,
+                        _ => throw new FormatException($"\"{v}\" is not periodic, revision or adaptive"),
                     },
                 }),
-            new("auto-compaction-retention", "AMOUNT", "History that automatic compaction keeps: hours, a duration such as 30m, or a number of revisions; 0 disables it (default: 0).",
+            new("auto-compaction-retention", "AMOUNT",
+                "History that automatic compaction keeps: hours, a duration such as 30m, or a number of revisions; 0 disables it " +
+                "(default: 0, or 1h in the adaptive mode).",
                 (o, v) => o with { AutoCompactionRetention = v }),
             .. Renamed("compaction-batch-limit", "N", "Maximum number of changes that one compaction batch processes (default: 1000).",
                 (o, v) => o with { CompactionBatchLimit = FlagValues.Limit(v, Defaults.CompactionBatchLimit) }),

@@ -130,7 +130,11 @@ internal sealed record ServerOptions
     public AutoCompactionMode AutoCompactionMode { get; init; }
 
     /// <summary>The raw value. Its meaning depends on the mode, which may be set later.</summary>
-    public string AutoCompactionRetention { get; init; } = "0";
+    public string AutoCompactionRetention
+    {
+        get => field ?? (AutoCompactionMode == AutoCompactionMode.Adaptive ? "1h" : "0");
+        init;
+    }
 
     /// <summary>The automatic compaction settings, derived from the mode and the retention.</summary>
     public AutoCompactionOptions AutoCompaction { get; init; } = new();

@@ -17,7 +17,7 @@ namespace Granary.Api.Pipeline;
 /// </summary>
 internal sealed partial class Quota(
     Replica replica, ClusterQuota cluster, ReadBarrier barrier, Alarms alarms, LocalMember member, RequestDeadlines deadlines,
-    TimeProvider time, ILogger<Quota> logger)
+    AdaptiveQuota adaptive, TimeProvider time, ILogger<Quota> logger)
 {
     // The estimated overhead of a key-value, and the estimated size of a lease.
     private const int KeyValueBytes = 256;
@@ -66,8 +66,14 @@ internal sealed partial class Quota(
     /// larger quota.
     /// </summary>
     /// <exception cref="EtcdException">The store is full.</exception>
-    public async Task AdmitOrRaiseAlarm(long cost, RequestDeadline deadline)
+    public async Task AdmitOrRaiseAlarm(IMessage request, long cost, RequestDeadline deadline)
     {
+        if (adaptive.IsEnabled)
+        {
+            await adaptive.Admit(request, cost, deadline);
+            return;
+        }
+
         if (!replica.State.HasAlarm(AlarmType.Nospace))
         {
             await barrier.Pass(deadline);

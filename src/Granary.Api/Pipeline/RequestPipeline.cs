@@ -170,7 +170,7 @@ internal sealed class RequestPipeline(
                 var cost = Quota.CostOf(request);
                 if (!quota.TryAdmit(cost) && callers.IsUser(call))
                 {
-                    await quota.AdmitOrRaiseAlarm(cost, deadline).WaitAsync(deadline.Token);
+                    await quota.AdmitOrRaiseAlarm(request!, cost, deadline).WaitAsync(deadline.Token);
                 }
 
                 if (rules.HasFlag(MethodRules.Unlimited))

@@ -39,6 +39,7 @@ internal static class ApiRegistration
         services.AddSingleton<UserRates>();
         services.AddSingleton<Quota>();
         services.AddSingleton<ClusterQuota>().AddHostedService(static provider => provider.GetRequiredService<ClusterQuota>());
+        services.AddSingleton<AdaptiveQuota>().AddHostedService(static provider => provider.GetRequiredService<AdaptiveQuota>());
         services.AddSingleton<CallErrors>();
 
         // An instance, so that the container does not dispose of it while an in-process call is still hashing.

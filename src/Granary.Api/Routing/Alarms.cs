@@ -13,11 +13,15 @@ namespace Granary.Api.Routing;
 /// </summary>
 internal sealed class Alarms(Replica replica, ICommitLog log, LeaderWrites writes, GrainRouter router, LocalMember member)
 {
+    /// <summary>Whether this member rejects writes at the quota without a stored alarm. It is reported as a full disk is.</summary>
+    public bool IsAtQuota { get; set; }
+
     /// <summary>The active alarms, optionally of one kind only.</summary>
     public IEnumerable<AlarmMember> Active(AlarmType kind = AlarmType.None)
     {
         var state = replica.State;
-        AlarmMember[] ofDisk = log.NoSpaceReason is null ? [] : [new AlarmMember { MemberID = member.Id, Alarm = AlarmType.Nospace }];
+        var hasSpace = log.NoSpaceReason is null && !IsAtQuota;
+        AlarmMember[] ofDisk = hasSpace ? [] : [new AlarmMember { MemberID = member.Id, Alarm = AlarmType.Nospace }];
         return state.Alarms.Select(alarm => alarm.Clone()).Union(ofDisk).Where(alarm => kind == AlarmType.None || alarm.Alarm == kind);
     }
 

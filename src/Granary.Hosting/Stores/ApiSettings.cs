@@ -18,6 +18,11 @@ internal static class ApiSettings
         QuotaBackendBytes = options.QuotaBackendBytes,
         StoreName = options.Named?.Name,
         StoreQuota = options.Named is { } named ? () => named.QuotaBytes : null,
+
+        // A named store without a retention time has asked to keep its history.
+        CompactsToFit = options.AutoCompactionMode == AutoCompactionMode.Adaptive
+            ? () => options.Named is null or { AutoCompaction.RetentionPeriod.Ticks: > 0 }
+            : null,
         MaxLearners = options.MaxLearners,
         IsReadReplica = options.Raft.IsReadReplica,
         HoldsUpgrade = options.HoldsUpgrade && options.HasDataDirectory,

@@ -1,0 +1,34 @@
+using Google.Protobuf;
+using Granary.Protos;
+
+namespace Granary.Api.Pipeline;
+
+/// <summary>The writes without which an Orleans application could not start, and delete the data that fills its store.</summary>
+internal static class RestartWrites
+{
+    // Each kind has less than the more important ones, so that it cannot use up their reserve.
+    private const long MembershipBytes = 8 << 20;
+    private const long OtherBytes = 4 << 20;
+    private const long DeadLetterBytes = 2 << 20;
+
+    /// <summary>By how much a request may exceed the quota; 0 if it writes anything else.</summary>
+    public static long ReserveFor(IMessage? request) => request switch
+    {
+        PutRequest put => ReserveFor(put.Key.ToStringUtf8()),
+        TxnRequest txn => txn.Success.Concat(txn.Failure).Select(ReserveFor).Append(MembershipBytes).Min(),
+        RequestOp { RequestPut: { } put } => ReserveFor(put),
+        RequestOp { RequestTxn: { } txn } => ReserveFor(txn),
+        RequestOp => MembershipBytes,
+        _ => 0,
+    };
+
+    // A queue drains only if its reader can register in the PubSubStore, and can set failing items aside.
+    private static long ReserveFor(string key) => key.Split('/', 6) switch
+    {
+        ["orleans", _, "membership", ..] => MembershipBytes,
+        ["orleans", _, "directory" or "subscriptions" or "streams", ..] or ["orleans", _, "storage", "PubSubStore", ..] => OtherBytes,
+        ["orleans", _, "queues", _, "count"] => OtherBytes,
+        ["orleans", _, "queues", _, "dead", ..] => DeadLetterBytes,
+        _ => 0,
+    };
+}
