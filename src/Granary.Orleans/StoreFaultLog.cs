@@ -1,5 +1,4 @@
 using Granary.Client;
-using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -8,11 +7,20 @@ namespace Granary.Orleans;
 /// <summary>Logs the faults of the store that need an operator. Orleans retries some writes for minutes without logging why.</summary>
 internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
 {
+    public const string NoSpace = "etcdserver: mvcc: database space exceeded";
+
     private const long FullStoreIntervalMilliseconds = 60_000;
 
     private long _nextFullStoreReport;
 
     public static StoreFaultLog None { get; } = new(NullLogger<StoreFaultLog>.Instance);
+
+    /// <summary>Names the setting. The server cannot, because etcd's clients compare its whole message.</summary>
+    public static GranaryException WithRemedy(GranaryException full) => new(
+        $"{NoSpace}: delete data, or raise Granary:QuotaBackendBytes (--quota-backend-bytes), and check the free disk space",
+        full.StatusCode,
+        full.MayHaveHappened,
+        full.InnerException);
 
     /// <summary>Awaits a provider's write, and reports a full store.</summary>
     public async Task<T> Observe<T>(Task<T> write)
@@ -21,25 +29,25 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
         {
             return await write;
         }
-        catch (GranaryException exception) when (IsFull(exception) && Environment.TickCount64 >= Volatile.Read(ref _nextFullStoreReport))
+        catch (GranaryException exception) when (exception.Message.StartsWith(NoSpace, StringComparison.Ordinal))
         {
-            Volatile.Write(ref _nextFullStoreReport, Environment.TickCount64 + FullStoreIntervalMilliseconds);
-            LogFull(logger, exception.Message);
-            throw;
+            if (Environment.TickCount64 >= Volatile.Read(ref _nextFullStoreReport))
+            {
+                Volatile.Write(ref _nextFullStoreReport, Environment.TickCount64 + FullStoreIntervalMilliseconds);
+                LogFull(logger, NoSpace);
+            }
+
+            throw WithRemedy(exception);
         }
     }
 
     public void ReportMissingRow(string key) => LogMissingRow(logger, key);
 
-    // A rate limit has the same code.
-    private static bool IsFull(GranaryException exception) =>
-        exception.StatusCode == StatusCode.ResourceExhausted && exception.Message.Contains("space exceeded", StringComparison.Ordinal);
-
     [LoggerMessage(
         1,
         LogLevel.Error,
-        "The store is full, so grains cannot save, and silos can neither join nor leave: {Reason}. Compact and defragment it, or raise " +
-        "--quota-backend-bytes, and then run `etcdctl alarm disarm`. Set --auto-compaction-retention, so that history does not fill it.")]
+        "The store is full, so grains cannot save: {Reason}. Delete data, or raise --quota-backend-bytes. Unless the store has " +
+        "--auto-compaction-mode=adaptive, silos can neither join nor leave, and you must compact it and run `etcdctl alarm disarm`.")]
     private static partial void LogFull(ILogger logger, string reason);
 
     [LoggerMessage(

@@ -137,7 +137,6 @@ public sealed class GrainStorageTests(BothServers servers)
     [Trait(Tier.Name, Tier.Native)]
     public async Task The_largest_state_that_is_kept_by_default_is_kept_and_replaced(Product product)
     {
-        // The whole state is one record in the server's log.
         var options = new GranaryClientOptions { CallTimeout = TimeSpan.FromMinutes(2) };
         options.Endpoints.Add(servers.Of(product).Address);
         await using var client = new GranaryClient(options);
@@ -165,6 +164,32 @@ public sealed class GrainStorageTests(BothServers servers)
             () => Storage(client).WriteStateAsync("s", Grain, new GrainState<Blob>(new Blob(new byte[33 * PieceBytes]))));
         Assert.Contains(nameof(GranaryGrainStorageOptions.PieceBytes), refused.Message, StringComparison.Ordinal);
         Assert.Empty(await Keys(client));
+    }
+
+    [Theory]
+    [InlineData(Product.Etcd)]
+    [InlineData(Product.Granary)]
+    public async Task Chunks_are_written_once_and_those_of_a_writer_without_a_lease_are_removed(Product product)
+    {
+        await using var client = new GranaryClient(servers.Of(product).Address);
+        var chunks = new StateChunks(client, $"orleans/{_service}/storage/Default/", PieceBytes);
+        var state = new GrainState<Blob>(new Blob(new byte[PieceBytes]));
+
+        await chunks.Write("paused", new byte[3 * PieceBytes], CommitLate, Cancellation);
+
+        async Task<long> CommitLate(Txn commit, string reference)
+        {
+            var lease = long.Parse((await Keys(client))[0].Value.Span, provider: null);
+            await Storage(client).WriteStateAsync("s", Grain, state);
+            Assert.Equal(Enumerable.Repeat(1L, 4 + 4), (await Keys(client)).Select(static key => key.Version));
+
+            await client.RevokeLeaseAsync(lease, Cancellation);
+            await Storage(client).WriteStateAsync("s", Grain, state);
+
+            Assert.Equal(4, (await Keys(client)).Count);
+            Assert.False((await commit.CommitAsync(Cancellation)).HasSucceeded);
+            return 0;
+        }
     }
 
     private async Task<IReadOnlyList<KeyValue>> Keys(GranaryClient client) =>

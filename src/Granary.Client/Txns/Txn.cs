@@ -23,6 +23,8 @@ public sealed class Txn
 
     internal Txn(ICalls calls) => _calls = calls;
 
+    internal ICalls Calls => _calls;
+
     /// <summary>
     /// Adds conditions, all of which must hold. A transaction without conditions applies the operations of <see cref="Then(ReadOnlySpan{Operation})"/>.
     /// </summary>

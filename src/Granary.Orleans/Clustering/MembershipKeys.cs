@@ -19,6 +19,9 @@ internal sealed class MembershipKeys(string clusterId)
 
     public string IsAlive(SiloAddress silo) => $"{_prefix}alive/{silo.ToParsableString()}";
 
+    /// <summary>Holds the address of the last silo that ran in the process of a member of the store.</summary>
+    public string SiloOfMember(ulong member) => $"{_prefix}members/{member:x}";
+
     /// <summary>Returns the silo of a row key, or null for any other key.</summary>
     public SiloAddress? SiloOf(Bytes key) => Silo(key, "silos/");
 

@@ -10,8 +10,8 @@ namespace Granary.Orleans.Clustering;
 
 /// <summary>Makes the silo refresh its membership view as soon as the table changes, instead of at its next poll.</summary>
 internal sealed partial class MembershipWatch(
-    IGranaryClient client, IOptions<ClusterOptions> cluster, IClusterMembershipService membership, ILogger<MembershipWatch> logger)
-    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    IGranaryClient client, IOptions<ClusterOptions> cluster, IClusterMembershipService membership, IMembershipTable table,
+    ILogger<MembershipWatch> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
@@ -23,7 +23,8 @@ internal sealed partial class MembershipWatch(
         ServiceLifecycleStage.RuntimeGrainServices,
         _ =>
         {
-            _watching = Task.Run(Watch, CancellationToken.None);
+            // A clustering provider that was registered later replaces the table.
+            _watching = table is GranaryMembershipTable ? Task.Run(Watch, CancellationToken.None) : _watching;
             return Task.CompletedTask;
         },
         async _ =>

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Granary.Client;
+using Granary.Orleans.Batching;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -23,6 +24,7 @@ internal sealed partial class GranaryGrainDirectory(
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
 
+    private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
     private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ClusterId)}/directory/{Uri.EscapeDataString(name)}/";
 
     public Task<GrainAddress?> Register(GrainAddress address) => Register(address, previousAddress: null, CancellationToken.None);
@@ -44,7 +46,7 @@ internal sealed partial class GranaryGrainDirectory(
     public Task<GrainAddress?> Lookup(GrainId grainId) => Lookup(grainId, CancellationToken.None);
 
     public async Task<GrainAddress?> Lookup(GrainId grainId, CancellationToken cancellationToken) =>
-        await client.GetAsync(Key(grainId), cancellationToken) is { } pair ? Entry.Decode(grainId, pair.Value) : null;
+        await _batcher.Get(Key(grainId), cancellationToken) is { } pair ? Entry.Decode(grainId, pair.Value) : null;
 
     public Task UnregisterSilos(List<SiloAddress> siloAddresses) => UnregisterSilos(siloAddresses, CancellationToken.None);
 
@@ -74,19 +76,25 @@ internal sealed partial class GranaryGrainDirectory(
     private async Task<GrainAddress?> RegisterOnce(GrainAddress address, GrainAddress? previousAddress, CancellationToken cancellationToken)
     {
         var key = Key(address.GrainId);
+        var value = Entry.Encode(address);
 
         // The entry as last seen. The first attempt assumes that there is none.
         GrainAddress? there = null;
         var revision = 0L;
         while (true)
         {
-            List<Operation> operations = [Op.Put(key, Entry.Encode(address)), Op.Put(OfSilo(address), default)];
+            List<Operation> operations = [Op.Put(key, value), Op.Put(OfSilo(address), default)];
             if (there is not null && OfSilo(there) != OfSilo(address))
             {
                 operations.Add(Op.Delete(OfSilo(there)));
             }
 
-            var entered = await client.Txn().If(When.ModRevision(key) == revision).Then([.. operations]).Else(Op.Range(key)).CommitAsync(cancellationToken);
+            var write = new StoreWrite(key, value.Length, [.. operations])
+            {
+                If = [When.ModRevision(key) == revision],
+                Else = [Op.Range(key)],
+            };
+            var entered = await _batcher.Write(write, cancellationToken);
             if (entered.HasSucceeded)
             {
                 return address;
@@ -115,12 +123,10 @@ internal sealed partial class GranaryGrainDirectory(
         async () =>
         {
             var key = Key(grain);
-            while (await client.GetAsync(key, cancellationToken) is { } pair && Entry.Decode(grain, pair.Value) is var there && isMeant(there))
+            while (await _batcher.Get(key, cancellationToken) is { } pair && Entry.Decode(grain, pair.Value) is var there && isMeant(there))
             {
-                var removed = await client.Txn()
-                    .If(When.ModRevision(key) == pair.ModRevision)
-                    .Then(Op.Delete(key), Op.Delete(OfSilo(there)))
-                    .CommitAsync(cancellationToken);
+                var removal = new StoreWrite(key, ValueBytes: 0, Op.Delete(key), Op.Delete(OfSilo(there)));
+                var removed = await _batcher.Write(removal with { If = [When.ModRevision(key) == pair.ModRevision] }, cancellationToken);
                 if (removed.HasSucceeded)
                 {
                     break;
@@ -146,7 +152,7 @@ internal sealed partial class GranaryGrainDirectory(
         }
     }
 
-    private string Key(GrainId grain) => $"{_prefix}grains/{Uri.EscapeDataString(grain.ToString())}";
+    private Bytes Key(GrainId grain) => $"{_prefix}grains/{Uri.EscapeDataString(grain.ToString())}";
 
     private string OfSilo(GrainAddress address) => OfSilo(address.SiloAddress!) + Uri.EscapeDataString(address.GrainId.ToString());
 

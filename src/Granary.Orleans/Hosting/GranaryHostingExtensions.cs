@@ -46,7 +46,7 @@ public static class GranaryHostingExtensions
         builder.Services.AllowClientExceptions();
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>();
+        builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>());
         return builder;
     }
 
@@ -140,7 +140,7 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         builder.Services.AllowClientExceptions();
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SubscriptionKeeper>();
+        builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, SubscriptionKeeper>());
         return builder;
     }
 }

@@ -13,6 +13,8 @@ using Orleans.Storage;
 [assembly: RegisterProvider(ProviderBuilders.Type, "GrainStorage", "Silo", typeof(ProviderBuilders.GrainStorage))]
 [assembly: RegisterProvider(ProviderBuilders.Type, "Reminders", "Silo", typeof(ProviderBuilders.Reminders))]
 [assembly: RegisterProvider(ProviderBuilders.Type, "GrainDirectory", "Silo", typeof(ProviderBuilders.GrainDirectory))]
+[assembly: RegisterProvider(ProviderBuilders.Type, "Streaming", "Silo", typeof(ProviderBuilders.Streaming))]
+[assembly: RegisterProvider(ProviderBuilders.Type, "Streaming", "Client", typeof(ProviderBuilders.Streaming))]
 [assembly: RegisterProvider(ProviderBuilders.Type, "GrainStorage", "Client", typeof(ProviderBuilders.SiloOnly))]
 [assembly: RegisterProvider(ProviderBuilders.Type, "Reminders", "Client", typeof(ProviderBuilders.SiloOnly))]
 [assembly: RegisterProvider(ProviderBuilders.Type, "GrainDirectory", "Client", typeof(ProviderBuilders.SiloOnly))]
@@ -77,6 +79,15 @@ internal static class ProviderBuilders
             var isDefault = string.Equals(name, GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY, StringComparison.OrdinalIgnoreCase);
             ProviderClient.Add((isDefault ? builder.UseGranaryGrainDirectoryAsDefault() : builder.AddGranaryGrainDirectory(name!)).Services, configurationSection);
         }
+    }
+
+    internal sealed class Streaming : IProviderBuilder<ISiloBuilder>, IProviderBuilder<IClientBuilder>
+    {
+        public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
+            ProviderClient.Add(builder.AddGranaryQueueStreams(name!, configurationSection.Bind).Services, configurationSection);
+
+        public void Configure(IClientBuilder builder, string? name, IConfigurationSection configurationSection) =>
+            ProviderClient.Add(builder.AddGranaryQueueStreams(name!, configurationSection.Bind).Services, configurationSection);
     }
 
     internal sealed class SiloOnly : IProviderBuilder<IClientBuilder>

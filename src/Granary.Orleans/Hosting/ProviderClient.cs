@@ -21,6 +21,7 @@ internal sealed class ProviderClient
 
     // The first ServiceKey setting of any provider. It applies to the providers that have none, too.
     private IConfigurationSection? _serviceKey;
+    private bool _isWithdrawn;
 
     /// <summary>Registers the client for the provider that a section configures.</summary>
     /// <exception cref="InvalidOperationException">The section asks for a client of its own.</exception>
@@ -42,6 +43,18 @@ internal sealed class ProviderClient
         }
 
         client.UseServiceKey(section.GetSection("ServiceKey"));
+    }
+
+    /// <summary>Leaves the choice of the client to the caller, unless a provider has named one.</summary>
+    public static void WithdrawDefault(IServiceCollection services)
+    {
+        foreach (var service in services.Where(static service => service.ServiceType == typeof(IGranaryClient)).ToList())
+        {
+            if (service.ImplementationFactory?.Target is ProviderClient { _serviceKey: null } client)
+            {
+                client._isWithdrawn = services.Remove(service);
+            }
+        }
     }
 
     private void UseServiceKey(IConfigurationSection serviceKey)
@@ -73,7 +86,7 @@ internal sealed class ProviderClient
                     + "Register the client of the other store with a key.");
             }
         }
-        else if (_serviceKey is null || !services.IsKeyedService(typeof(IGranaryClient), name))
+        else if (_serviceKey is null ? !_isWithdrawn : !services.IsKeyedService(typeof(IGranaryClient), name))
         {
             options.UseConnectionString(connectionString
                 ?? throw new InvalidOperationException($"ProviderType={ProviderBuilders.Type} needs a server: set ConnectionStrings:{name}, or call AddGranaryClient."));

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Granary.Client;
+using Granary.Orleans.Batching;
 using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Configuration;
@@ -13,6 +14,7 @@ namespace Granary.Orleans.Reminders;
 /// </summary>
 internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<ClusterOptions> cluster, StoreFaultLog faults) : IReminderTable
 {
+    private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
     private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/reminders/";
 
     public Task<ReminderTableData> ReadRows(GrainId grainId) => ReadRows(grainId, CancellationToken.None);
@@ -37,14 +39,14 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
     public Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName) => ReadRow(grainId, reminderName, CancellationToken.None);
 
     public async Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName, CancellationToken cancellationToken) =>
-        await client.GetAsync(Key(grainId, reminderName), cancellationToken) is { } pair ? Entry(pair) : null;
+        await _batcher.Get(Key(grainId, reminderName), cancellationToken) is { } pair ? Entry(pair) : null;
 
     public Task<string?> UpsertRow(ReminderEntry entry) => UpsertRow(entry, CancellationToken.None);
 
     public async Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken)
     {
         var row = JsonSerializer.SerializeToUtf8Bytes(new Row(entry.StartAt, entry.Period));
-        var put = await faults.Observe(client.PutAsync(Key(entry.GrainId, entry.ReminderName), row, cancellationToken: cancellationToken));
+        var put = await faults.Observe(_batcher.Write(StoreWrite.Put(Key(entry.GrainId, entry.ReminderName), row), cancellationToken));
         return ETags.Of(put.Revision);
     }
 
@@ -59,10 +61,8 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
         }
 
         var key = Key(grainId, reminderName);
-        var removed = await client.Txn()
-            .If(When.ModRevision(key) == revision)
-            .Then(Op.Delete(key))
-            .CommitAsync(cancellationToken);
+        var removal = new StoreWrite(key, ValueBytes: 0, Op.Delete(key)) { If = [When.ModRevision(key) == revision] };
+        var removed = await _batcher.Write(removal, cancellationToken);
         return removed.HasSucceeded;
     }
 

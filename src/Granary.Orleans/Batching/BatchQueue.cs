@@ -1,0 +1,172 @@
+using System.Diagnostics;
+using Granary.Client;
+using Grpc.Core;
+
+namespace Granary.Orleans.Batching;
+
+/// <summary>Combines the requests that arrive while earlier calls are in flight. It is thread-safe.</summary>
+/// <remarks>
+/// <list type="number">
+/// <item>There is no timer. A request waits only while <see cref="MaxPartialCalls"/> calls are in flight, and its batch is not full.</item>
+/// <item>A batch has each key once, so its requests cannot affect each other.</item>
+/// <item>If the server rejects a batch, each request is sent alone, and gets its own outcome. An unknown outcome applies to all.</item>
+/// <item>A canceled request leaves its batch, unless that has been sent. A call is canceled when all its requests are.</item>
+/// </list>
+/// </remarks>
+/// <param name="sendOne">Sends a request by itself.</param>
+/// <param name="sendAll">Returns the results in the order of the requests.</param>
+internal sealed class BatchQueue<TRequest, TResult>(
+    Func<TRequest, CancellationToken, Task<TResult>> sendOne,
+    Func<IEnumerable<TRequest>, CancellationToken, Task<IEnumerable<TResult>>> sendAll)
+{
+    // With two, the server works on one batch while the client handles the other.
+    private const int MaxPartialCalls = 2;
+
+    private readonly Lock _gate = new();
+    private Dictionary<Bytes, Pending> _waiting = [];
+    private int _waitingBytes;
+    private int _calls;
+
+    // These are within the servers' default limits, and shrink if a server has lower ones.
+    private volatile int _maxRequests = 64;
+    private volatile int _maxBytes = 256 << 10;
+
+    public Task<TResult> Run(TRequest request, Bytes key, int bytes, CancellationToken cancellationToken)
+    {
+        bool canJoin;
+        lock (_gate)
+        {
+            canJoin = bytes <= _maxBytes / 2 && !_waiting.ContainsKey(key);
+            if (canJoin && _calls >= MaxPartialCalls)
+            {
+                if (_waiting.Count >= _maxRequests || _waitingBytes + bytes > _maxBytes)
+                {
+                    SendWaiting();
+                }
+
+                var pending = new Pending(request, Activity.Current, cancellationToken);
+                _waiting.Add(key, pending);
+                _waitingBytes += bytes;
+                return pending.Task.WaitAsync(cancellationToken);
+            }
+
+            // Requests that never wait are not counted, or a stream of them would keep the others waiting.
+            _calls += canJoin ? 1 : 0;
+        }
+
+        return canJoin ? SendDirectly(request, cancellationToken) : sendOne(request, cancellationToken);
+    }
+
+    private async Task<TResult> SendDirectly(TRequest request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await sendOne(request, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            EndCall();
+        }
+    }
+
+    private void EndCall()
+    {
+        lock (_gate)
+        {
+            _calls--;
+            if (_calls < MaxPartialCalls && _waiting.Count > 0)
+            {
+                SendWaiting();
+            }
+        }
+    }
+
+    // The batch runs without the scheduler and the context of any caller.
+    private void SendWaiting()
+    {
+        var batch = _waiting.Values;
+        var bytes = _waitingBytes;
+        _waiting = [];
+        _waitingBytes = 0;
+        _calls++;
+        ThreadPool.UnsafeQueueUserWorkItem(state => _ = Send(batch, bytes), state: null);
+    }
+
+    private async Task Send(IEnumerable<Pending> waiting, int bytes)
+    {
+        var batch = waiting.Where(static pending => !pending.CancellationToken.IsCancellationRequested).ToList();
+        try
+        {
+            if (batch.Count < 2 || !await TrySendTogether(batch, bytes))
+            {
+                await Task.WhenAll(batch.Select(SendAlone));
+            }
+        }
+        catch (Exception exception)
+        {
+            batch.ForEach(pending => pending.Fail(exception));
+        }
+        finally
+        {
+            EndCall();
+        }
+    }
+
+    // Returns false if the batch has had no effect, for a reason that may be one request's alone.
+    private async Task<bool> TrySendTogether(List<Pending> batch, int bytes)
+    {
+        using var cancellation = new SharedCancellation(batch.ConvertAll(static pending => pending.CancellationToken));
+        using var span = BatchSpans.Start(batch.Select(static pending => pending.Trace));
+        try
+        {
+            var results = await sendAll(batch.Select(static pending => pending.Request), cancellation.Token);
+            foreach (var (pending, result) in batch.Zip(results))
+            {
+                pending.SetResult(result);
+            }
+
+            return true;
+        }
+        catch (GranaryException exception) when (
+            exception is { MayHaveHappened: false, StatusCode: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) })
+        {
+            if (exception.Message == "etcdserver: too many operations in txn request")
+            {
+                _maxRequests = Math.Min(_maxRequests, batch.Count / 2);
+            }
+            else if (exception.Message == "etcdserver: request is too large")
+            {
+                _maxBytes = Math.Min(_maxBytes, bytes / 2);
+            }
+
+            return false;
+        }
+    }
+
+    private async Task SendAlone(Pending pending)
+    {
+        try
+        {
+            Activity.Current = pending.Trace is { IsStopped: false } trace ? trace : null;
+            pending.SetResult(await sendOne(pending.Request, pending.CancellationToken));
+        }
+        catch (Exception exception)
+        {
+            pending.Fail(exception);
+        }
+    }
+
+    private sealed class Pending(TRequest request, Activity? trace, CancellationToken cancellationToken)
+        : TaskCompletionSource<TResult>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public TRequest Request => request;
+
+        public Activity? Trace => trace;
+
+        public CancellationToken CancellationToken => cancellationToken;
+
+        // A caller that has canceled would not observe the exception.
+        public void Fail(Exception exception) =>
+            _ = cancellationToken.IsCancellationRequested ? TrySetCanceled(cancellationToken) : TrySetException(exception);
+    }
+}

@@ -1,0 +1,49 @@
+using System.Runtime.CompilerServices;
+using Granary.Client;
+
+namespace Granary.Orleans.Batching;
+
+/// <summary>Sends the concurrent reads and writes of all providers as a few txns. It is thread-safe.</summary>
+/// <remarks>Reads have txns of their own, which need no flush, and which the client can retry.</remarks>
+internal sealed class StoreBatcher
+{
+    private static readonly ConditionalWeakTable<IGranaryClient, StoreBatcher> OfClients = [];
+
+    private readonly IGranaryClient _client;
+    private readonly BatchQueue<Bytes, KeyValue?> _reads;
+    private readonly BatchQueue<StoreWrite, TxnResult> _writes;
+
+    private StoreBatcher(IGranaryClient client)
+    {
+        _client = client;
+        _reads = new BatchQueue<Bytes, KeyValue?>(client.GetAsync, GetAll);
+        _writes = new BatchQueue<StoreWrite, TxnResult>(WriteOne, WriteAll);
+    }
+
+    public static StoreBatcher Of(IGranaryClient client) => OfClients.GetValue(client, static client => new StoreBatcher(client));
+
+    /// <summary>Reads a key. The read is linearizable, because it never joins a txn that has already been sent.</summary>
+    public Task<KeyValue?> Get(Bytes key, CancellationToken cancellationToken) => _reads.Run(key, key, key.Length, cancellationToken);
+
+    public Task<TxnResult> Write(StoreWrite write, CancellationToken cancellationToken) =>
+        _writes.Run(write, write.Key, write.EstimatedBytes, cancellationToken);
+
+    private async Task<IEnumerable<KeyValue?>> GetAll(IEnumerable<Bytes> keys, CancellationToken cancellationToken)
+    {
+        var read = await _client.Txn().Then([.. keys.Select(static key => Op.Range(key))]).CommitAsync(cancellationToken);
+        return read.Results.Select(static result => result.Range!.KeyValues is [var keyValue] ? keyValue : null);
+    }
+
+    private Task<TxnResult> WriteOne(StoreWrite write, CancellationToken cancellationToken) =>
+        _client.Txn().If(write.If).Then(write.Then).Else(write.Else).CommitAsync(cancellationToken);
+
+    private async Task<IEnumerable<TxnResult>> WriteAll(IEnumerable<StoreWrite> writes, CancellationToken cancellationToken)
+    {
+        var parts = writes.Select(static write => write is { If: [], Then: [var only] } ? only : Op.Txn(write.If, write.Then, write.Else));
+
+        // etcd's quota overlooks nested puts, but not one in the branch that never runs.
+        var charged = writes.Where(static write => write.ValueBytes > 0).Take(1).Select(static write => Op.Put(write.Key, default));
+        var written = await _client.Txn().Then([.. parts]).Else([.. charged]).CommitAsync(cancellationToken);
+        return written.Results.Select(part => new TxnResult(written.Revision, part.Txn?.HasSucceeded ?? true, part.Txn?.Results ?? [part]));
+    }
+}

@@ -1,0 +1,24 @@
+using Granary.Client;
+
+namespace Granary.Orleans.Batching;
+
+/// <summary>A provider's txn, which may become a part of a larger one.</summary>
+/// <param name="Key">Stands for all keys that it uses. Writes with different ones must have no key in common.</param>
+/// <param name="ValueBytes">The size of its values.</param>
+/// <param name="Then">At most <see cref="MaxOperations"/> operations.</param>
+internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] Then)
+{
+    /// <summary>A server counts a nested txn's operations together with those of the batch, and allows 128 by default.</summary>
+    public const int MaxOperations = 32;
+
+    // For a request's tags and lengths, and for keys that are longer than the one that stands for them.
+    private const int BytesPerOperation = 64;
+
+    public Condition[] If { get; init; } = [];
+
+    public Operation[] Else { get; init; } = [];
+
+    public int EstimatedBytes => ValueBytes + ((If.Length + Then.Length + Else.Length) * (Key.Length + BytesPerOperation));
+
+    public static StoreWrite Put(Bytes key, Bytes value) => new(key, value.Length, Op.Put(key, value));
+}

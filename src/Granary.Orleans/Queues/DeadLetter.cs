@@ -1,0 +1,35 @@
+using Granary.Orleans.Queues;
+using Orleans.Runtime;
+using Orleans.Serialization;
+
+namespace Granary.Orleans;
+
+/// <summary>The items of one <c>OnNextAsync</c> or <c>OnNextBatchAsync</c>, which one subscriber has kept failing to handle.</summary>
+public sealed class DeadLetter
+{
+    private readonly StoredEntry _stored;
+    private readonly Serializer _serializer;
+
+    internal DeadLetter(string id, StoredEntry stored, Serializer serializer)
+    {
+        Id = id;
+        _stored = stored;
+        _serializer = serializer;
+    }
+
+    /// <summary>Identifies the letter within its provider.</summary>
+    public string Id { get; }
+
+    /// <summary>The stream to which the items were published.</summary>
+    public StreamId StreamId => _stored.Stream;
+
+    /// <summary>The <c>HandleId</c> of the subscription. The silo's log has the exceptions under this ID.</summary>
+    public Guid SubscriptionId => _stored.Subscription;
+
+    /// <summary>The time of the last attempt.</summary>
+    public DateTimeOffset FailedAt => _stored.FailedAt.GetValueOrDefault();
+
+    /// <summary>Deserializes the items.</summary>
+    /// <exception cref="InvalidCastException">An item has another type. All have the type <see cref="object"/>.</exception>
+    public IReadOnlyList<T> GetItems<T>() => [.. _serializer.Deserialize<object[]>(_stored.Messages[0].Items)!.Cast<T>()];
+}

@@ -1,0 +1,97 @@
+using Granary.Orleans.Queues;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Runtime;
+using Orleans.Streams;
+
+namespace Granary.Orleans;
+
+/// <summary>
+/// A persistent stream provider whose queues are in Granary or etcd. An item whose <c>OnNextAsync</c> has completed reaches each subscriber
+/// at least once, in its producer's order, or becomes a <see cref="DeadLetter"/>.
+/// </summary>
+/// <example>
+/// <code>
+/// await this.GetStreamProvider(GranaryQueueStreams.ProviderName).GetStream&lt;Order&gt;("orders", customer).OnNextAsync(order);
+/// </code>
+/// </example>
+public static class GranaryQueueStreams
+{
+    /// <summary>The name of the provider that <c>UseGranary()</c> adds.</summary>
+    public const string ProviderName = "granary-queues";
+
+    // The agent reads nothing while it retries the first call to a subscriber. The cache repeats a delivery beyond this time.
+    private static readonly TimeSpan AgentRetryTime = TimeSpan.FromSeconds(5);
+
+    /// <summary>Adds a provider to a silo. Its subscriptions need a durable grain storage named <c>PubSubStore</c>.</summary>
+    public static ISiloBuilder AddGranaryQueueStreams(this ISiloBuilder builder, string name) =>
+        builder.AddGranaryQueueStreams(name, static _ => { });
+
+    /// <inheritdoc cref="AddGranaryQueueStreams(ISiloBuilder, string)"/>
+    public static ISiloBuilder AddGranaryQueueStreams(this ISiloBuilder builder, string name, Action<GranaryQueueOptions> configure)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        if (TryAdd(builder.Services, name, configure))
+        {
+            builder.AddPersistentStreams(name, AdapterOf, static streams => streams.ConfigurePullingAgent(ConfigureAgents));
+        }
+
+        return builder;
+    }
+
+    /// <summary>Adds a provider to an Orleans client, which then publishes directly to the store.</summary>
+    public static IClientBuilder AddGranaryQueueStreams(this IClientBuilder builder, string name) =>
+        builder.AddGranaryQueueStreams(name, static _ => { });
+
+    /// <inheritdoc cref="AddGranaryQueueStreams(IClientBuilder, string)"/>
+    public static IClientBuilder AddGranaryQueueStreams(this IClientBuilder builder, string name, Action<GranaryQueueOptions> configure)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        return TryAdd(builder.Services, name, configure) ? builder.AddPersistentStreams(name, AdapterOf, static _ => { }) : builder;
+    }
+
+    private static IQueueAdapterFactory AdapterOf(IServiceProvider services, string name) =>
+        new QueueAdapter(services.GetRequiredKeyedService<QueueServices>(name), services.GetService<ILocalSiloDetails>()?.SiloAddress);
+
+    // Returns false if the provider exists already, and has only been configured.
+    private static bool TryAdd(IServiceCollection services, string name, Action<GranaryQueueOptions> configure)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        var options = services.AddOptions<GranaryQueueOptions>(name).Configure(configure);
+        if (services.Any(service => service.ServiceType == typeof(QueueServices) && name.Equals(service.ServiceKey)))
+        {
+            return false;
+        }
+
+        options.Validate(static one => one.QueueCount is >= 1 and <= 1024, "GranaryQueueOptions.QueueCount must be between 1 and 1024.")
+            .Validate(static one => one.MaxBacklogBytes > 0, "GranaryQueueOptions.MaxBacklogBytes must be positive.")
+            .Validate(static one => one.RetryTime > TimeSpan.Zero, "GranaryQueueOptions.RetryTime must be positive.");
+        services.AllowClientExceptions().AddMetrics();
+        services.TryAddSingleton<StoreFaultLog>();
+        services.TryAddSingleton<QueueMetrics>();
+        services.AddKeyedSingleton<QueueServices>(name);
+        services.AddKeyedSingleton(name, static (provider, key) => new DeadLetters(provider.GetRequiredKeyedService<QueueServices>(key)));
+        if (name == ProviderName)
+        {
+            services.AddSingleton(static provider => provider.GetRequiredKeyedService<DeadLetters>(ProviderName));
+        }
+
+        return true;
+    }
+
+    private static void ConfigureAgents(OptionsBuilder<StreamPullingAgentOptions> agents) => agents
+        .Configure<IOptionsMonitor<GranaryQueueOptions>>((agent, queues) =>
+        {
+            // A read waits for items, so this is only the pause while a stream's subscribers are looked up.
+            agent.GetQueueMsgsTimerPeriod = TimeSpan.FromMilliseconds(5);
+            var retryTime = queues.Get(agents.Name).RetryTime;
+            agent.MaxEventDeliveryTime = retryTime < AgentRetryTime ? retryTime : AgentRetryTime;
+        })
+        .Validate(
+            static agent => agent.BatchContainerBatchSize == 1,
+            "Granary's queue streams need BatchContainerBatchSize = 1, because Orleans reads a larger batch before it delivers it.");
+}

@@ -1,0 +1,203 @@
+using System.Diagnostics;
+using Granary.Orleans.Batching;
+using Grpc.Core;
+
+namespace Granary.Orleans.Tests.Batching;
+
+/// <summary>Operations that share a txn have the outcomes that they would have alone.</summary>
+public sealed class StoreBatcherTests(BothServers servers)
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(Product.Etcd)]
+    [InlineData(Product.Granary)]
+    public async Task A_conflict_a_large_value_and_a_repeated_key_affect_no_other_write(Product product)
+    {
+        await using var client = new GranaryClient(servers.Of(product).Address);
+        var batcher = StoreBatcher.Of(client);
+        var prefix = servers.NewPrefix();
+        await client.PutAsync($"{prefix}50", "old", cancellationToken: Cancellation);
+
+        var writes = Enumerable.Range(0, 500).Select(index => Create(batcher, $"{prefix}{index}")).ToList();
+        var repeated = Enumerable.Range(0, 5).Select(_ => Create(batcher, $"{prefix}repeated")).ToList();
+        var large = batcher.Write(StoreWrite.Put($"{prefix}large", new byte[1_600_000]), Cancellation);
+
+        await Assert.ThrowsAsync<GranaryException>(() => large);
+        Assert.Single(await Task.WhenAll(repeated), static result => result.HasSucceeded);
+        var results = await Task.WhenAll(writes);
+        var stored = await Task.WhenAll(results.Select((_, index) => batcher.Get($"{prefix}{index}", Cancellation)));
+        Assert.All(results, (result, index) =>
+            Assert.Equal((index != 50, index != 50), (result.HasSucceeded, result.Revision == stored[index]!.ModRevision)));
+        Assert.InRange(results.DistinctBy(static result => result.Revision).Count(), 1, 400);
+    }
+
+    [Theory]
+    [InlineData(Product.Etcd)]
+    [InlineData(Product.Granary)]
+    [Needs(Need.Etcd)]
+    public async Task A_denial_and_low_limits_of_the_server_fail_no_other_operation(Product product)
+    {
+        await using var server = await Server.Start(product, Cancellation, "--max-txn-ops=8", "--max-request-bytes=2000");
+        await AuthSetup.Enable(server, Cancellation);
+        await AuthSetup.AsRoot(
+            server, Cancellation, "user add app:pw", "role add r", "role grant-permission r readwrite a b", "user grant-role app r");
+        await using var client = new GranaryClient(
+            new GranaryClientOptions { Endpoints = { server.Address }, UserName = "app", Password = "pw" });
+        var batcher = StoreBatcher.Of(client);
+        Func<string, Task>[] operations = [key => Create(batcher, key), key => batcher.Get(key, Cancellation)];
+
+        for (var round = 0; round < 12; round++)
+        {
+            var keys = Enumerable.Range(0, 40).Select(index => index == 20 ? "denied" : $"a/{round}/{index}");
+            var errors = await Task.WhenAll(keys.Select(key => Record.ExceptionAsync(() => operations[round % 2](key)).AsTask()));
+
+            Assert.Single(errors, static error => error is not null);
+            Assert.Equal(StatusCode.PermissionDenied, Assert.IsType<GranaryException>(errors[20]).StatusCode);
+        }
+    }
+
+    [Fact]
+    [Needs(Need.Etcd)]
+    public async Task A_full_etcd_rejects_the_writes_of_a_batch_too()
+    {
+        await using var server = await Server.Start(Product.Etcd, Cancellation, "--quota-backend-bytes=1");
+        await using var client = new GranaryClient(server.Address);
+
+        var writes = Enumerable.Range(0, 50).Select(key => Create(StoreBatcher.Of(client), $"{key}")).ToList();
+
+        await Task.WhenAll(writes.Select(static write => Assert.ThrowsAsync<GranaryException>(() => write)));
+    }
+
+    [Fact]
+    public void A_small_request_does_not_wait_for_large_ones()
+    {
+        var busy = new TaskCompletionSource<int>();
+        var queue = new BatchQueue<int, int>((size, _) => size > 1 ? busy.Task : Task.FromResult(0), (_, _) => throw new IOException());
+
+        var calls = ((int[])[1 << 20, 2 << 20, 1]).Select(size => queue.Run(size, $"{size}", size, Cancellation)).ToList();
+
+        Assert.True(calls[2].IsCompletedSuccessfully);
+    }
+
+    [Fact]
+    public async Task A_canceled_request_leaves_its_batch_and_the_last_one_cancels_the_call()
+    {
+        var busy = new TaskCompletionSource<int>();
+        var sent = new TaskCompletionSource<(int[] Requests, CancellationToken Token)>();
+        var queue = new BatchQueue<int, int>((_, _) => busy.Task, async (requests, token) =>
+        {
+            sent.SetResult(([.. requests], token));
+            await Task.Delay(Timeout.Infinite, token);
+            return [];
+        });
+        var callers = Enumerable.Range(0, 5).Select(static _ => new CancellationTokenSource()).ToList();
+        var calls = callers.Select((caller, index) => queue.Run(index, $"{index}", bytes: 1, caller.Token)).ToList();
+
+        await callers[2].CancelAsync();
+        busy.SetResult(0);
+
+        var batch = await sent.Task.WaitAsync(Generous, Cancellation);
+        Assert.Equal([3, 4], batch.Requests);
+        await callers[3].CancelAsync();
+        Assert.Equal((true, true, false), (calls[2].IsCanceled, calls[3].IsCanceled, batch.Token.IsCancellationRequested));
+        await callers[4].CancelAsync();
+        Assert.True(batch.Token.IsCancellationRequested);
+    }
+
+    [Fact]
+    public async Task The_trace_of_each_request_leads_to_the_call_of_its_batch()
+    {
+        var busy = new TaskCompletionSource<Activity?>();
+        var queue = new BatchQueue<int, Activity?>(
+            (_, _) => busy.Task, static (requests, _) => Task.FromResult(Enumerable.Repeat(Activity.Current, requests.Count())));
+        var traces = Enumerable.Range(0, 4).Select(static _ => ActivityTraceId.CreateRandom()).ToList();
+        Activity? linking = null;
+        using var listener = new ActivityListener
+        {
+            ShouldListenTo = static source => source.Name == "Granary.Client",
+            Sample = (ref span) => traces.Contains(span.TraceId) ? ActivitySamplingResult.AllData : ActivitySamplingResult.None,
+            ActivityStopped = span => linking = span.TraceId == traces[3] ? span : linking,
+        };
+        ActivitySource.AddActivityListener(listener);
+        var calls = traces.Select(async (trace, index) =>
+        {
+            using var grain = new Activity("grain").SetParentId(trace, ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded).Start();
+            return await queue.Run(index, $"{index}", bytes: 1, Cancellation);
+        }).ToList();
+
+        busy.SetResult(null);
+
+        var call = (await calls[3])!;
+        Assert.Equal(traces[2], call.TraceId);
+        Assert.Equal(call.SpanId, Assert.Single(linking!.Links).Context.SpanId);
+    }
+
+    // The model of each key is a counter: it includes every acknowledged increment, and no increment that was refused.
+    [Theory]
+    [InlineData(Product.Etcd)]
+    [InlineData(Product.Granary)]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task Contended_counters_stay_linearizable_through_cancellations_and_kills(Product product)
+    {
+        const int Callers = 60;
+        const int Keys = 30;
+        var seed = Seeds.Next();
+        var rounds = Tier.Count(quick: 60, full: 600);
+        await using var server = await Server.Start(product, Cancellation);
+        await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { server.Address }, CallTimeout = Generous });
+        var batcher = StoreBatcher.Of(client);
+        var least = new long[Keys];
+        var most = new long[Keys];
+        var finished = 0;
+
+        var calling = Task.WhenAll(Enumerable.Range(0, Callers).Select(caller => Increment(new Random(seed + caller))));
+        foreach (var due in (int[])[Callers * rounds / 4, Callers * rounds / 2])
+        {
+            await Eventually.Holds("the calls proceed", () => Task.FromResult(finished >= due || calling.IsCompleted), Extended, default);
+            await server.Kill(Cancellation);
+            await server.StartAgain(Cancellation);
+        }
+
+        await calling;
+        Assert.All(await Task.WhenAll(Enumerable.Range(0, Keys).Select(Read)), Assert.NotNull);
+
+        async Task<KeyValue?> Read(int key)
+        {
+            var before = Volatile.Read(ref least[key]);
+            var read = await batcher.Get($"{key}", Cancellation);
+            Assert.InRange(read?.Version ?? 0, before, Volatile.Read(ref most[key]));
+            Assert.True(read is null || read.Value == $"{key}={read.Version}");
+            return read;
+        }
+
+        async Task Increment(Random random)
+        {
+            for (var round = 0; round < rounds; round++, Interlocked.Increment(ref finished))
+            {
+                var key = random.Next(Keys);
+                var read = await Read(key);
+                var write = StoreWrite.Put($"{key}", $"{key}={(read?.Version ?? 0) + 1}");
+                using var impatient = new CancellationTokenSource(random.Next(20) == 0 ? random.Next(3) : Timeout.Infinite);
+                Interlocked.Increment(ref most[key]);
+                try
+                {
+                    Condition[] isCurrent = [When.ModRevision($"{key}") == (read?.ModRevision ?? 0)];
+                    var result = await batcher.Write(write with { If = isCurrent }, impatient.Token);
+                    _ = result.HasSucceeded ? Interlocked.Increment(ref least[key]) : Interlocked.Decrement(ref most[key]);
+                }
+                catch (GranaryException exception)
+                {
+                    Interlocked.Add(ref most[key], exception.MayHaveHappened ? 0 : -1);
+                }
+                catch (OperationCanceledException) when (impatient.IsCancellationRequested)
+                {
+                    // The outcome is unknown.
+                }
+            }
+        }
+    }
+
+    private static Task<TxnResult> Create(StoreBatcher batcher, string key) =>
+        batcher.Write(StoreWrite.Put(key, new byte[600]) with { If = [When.IsMissing(key)] }, Cancellation);
+}
