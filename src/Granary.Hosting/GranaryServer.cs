@@ -30,9 +30,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private bool _hasStarted;
     private bool _isDisposed;
 
-    private GranaryServer(ServerOptions options, Action<ISiloBuilder>? configureSilo, bool isProgram)
+    private GranaryServer(ServerOptions options, Action<ISiloBuilder>? configureSilo, bool canRestart, OuterHost? outer)
     {
-        _context = new ServerContext(options, _resources.Add(new Diagnostics(options)), configureSilo, isProgram);
+        var diagnostics = _resources.Add(new Diagnostics(options, outer is null ? null : StoreMeters.BesideApplication(), outer?.Loggers));
+        _context = new ServerContext(options, diagnostics, configureSilo, canRestart) { Outer = outer };
         _network = _resources.Add(new PeerNetwork(_context));
         _store = new StoreHost(_context, _network, EngineModules.For(_context, _network));
         _resources.Add(new MemoryExhaustion(() => _outOfMemory.TrySetResult(MemoryExhaustion.Reason)));
@@ -65,21 +66,23 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     /// <param name="cancellationToken">A token that cancels the start.</param>
     /// <param name="configureSilo">Adds the embedding application's configuration to the silo.</param>
     /// <param name="supervise">
-    /// For a process that exists only for this server: waits for the end of each started server, disposes of it, and returns whether to
-    /// start another. If it is null, the first server that has started is returned, and serves until it is disposed.
+    /// Waits for the end of each started server, disposes of it, and returns whether to start another. If it is null, the first server that
+    /// has started is returned, and serves until it is disposed.
     /// </param>
+    /// <param name="outer">The application that owns the process, if it has a silo of its own.</param>
     /// <exception cref="SettingsException">The server cannot start.</exception>
     /// <exception cref="ServerFailedException">A service of the program has failed by then.</exception>
     public static async Task<GranaryServer> Start(
         ServerOptions options,
         CancellationToken cancellationToken,
         Action<ISiloBuilder>? configureSilo = null,
-        Func<GranaryServer, Task<bool>>? supervise = null)
+        Func<GranaryServer, Task<bool>>? supervise = null,
+        OuterHost? outer = null)
     {
         HomeDirectory.Ensure();
         while (true)
         {
-            var server = new GranaryServer(EngineModules.ByDirectory(options), configureSilo, isProgram: supervise is not null);
+            var server = new GranaryServer(EngineModules.ByDirectory(options), configureSilo, canRestart: supervise is not null, outer);
             if (await server.TryStart(cancellationToken))
             {
                 var restarts = supervise is not null && await supervise(server);

@@ -15,6 +15,7 @@ public sealed class DeploymentTests
         DeployFollower,
         Kill,
         StopAll,
+        JoinDiskless,
         JoinVoter,
         JoinLearner,
         JoinPlain,
@@ -34,6 +35,33 @@ public sealed class DeploymentTests
     [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.Postgres)]
     public Task A_seeded_sequence_of_operations_loses_nothing_on_PostgreSQL() => RunSequence(ClusterEngine.Postgres, Seeds.Next());
+
+    [Theory]
+    [InlineData(ShopDeployment.Replicas)]
+    [InlineData(ShopDeployment.SeparateGranary)]
+    [InlineData(ShopDeployment.SeparateEtcd)]
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
+    public Task A_seeded_sequence_of_operations_loses_nothing_with_UseGranary(ShopDeployment deployment) =>
+        RunSequence(ClusterEngine.Raft, Seeds.Next(), deployment);
+
+    [Fact]
+    public async Task A_single_instance_with_UseGranary_loses_nothing_in_a_kill_or_a_stop()
+    {
+        await using var cluster = _cluster = await ShopCluster.Prepare(ClusterEngine.Raft, ShopDeployment.Alone);
+        var shop = cluster.Founders[0];
+        await Start();
+        Assert.Empty(await _ledger.Serve(shop, () => _ledger.AddUnsaved(shop)));
+        await _ledger.PublishBurst(shop);
+
+        await shop.Server.Kill(Cancellation);
+        _ledger.RecordExit(shop, isClean: false);
+        await cluster.StartAll();
+        await _ledger.Check(shop);
+
+        await StopAll();
+        await _ledger.Check(shop);
+    }
 
     [Theory]
     [InlineData(ClusterEngine.Raft)]
@@ -128,20 +156,25 @@ public sealed class DeploymentTests
         Assert.InRange(errors.Count, 0, ShopLedger.Customers);
     }
 
-    private async Task RunSequence(ClusterEngine engine, int seed)
+    private async Task RunSequence(ClusterEngine engine, int seed, ShopDeployment deployment = ShopDeployment.Hosted)
     {
         var random = new Random(seed);
-        var kinds = Enum.GetValues<Step>().Where(step => engine == ClusterEngine.Raft || step < Step.JoinReadReplica);
+        var kinds = Enum.GetValues<Step>().Where(step => step switch
+        {
+            < Step.JoinDiskless => true,
+            Step.JoinDiskless => deployment != ShopDeployment.Hosted,
+            _ => deployment <= ShopDeployment.Replicas && (engine == ClusterEngine.Raft || step < Step.JoinReadReplica),
+        });
         var steps = kinds.SelectMany(static step => Enumerable.Repeat(step, Tier.Count(quick: 1, full: 2))).ToArray();
         random.Shuffle(steps);
-        await using var cluster = _cluster = await ShopCluster.Prepare(engine);
+        await using var cluster = _cluster = await ShopCluster.Prepare(engine, deployment);
         await Start();
 
         foreach (var step in steps)
         {
             TestContext.Current.TestOutputHelper?.WriteLine($"{DateTime.UtcNow:O} {step}");
             var leading = await cluster.Group.AwaitLeader(Generous, Cancellation);
-            var leader = cluster.Founders.Single(shop => shop.Server == leading);
+            var leader = cluster.Founders.First(shop => (shop.RemoteStore ?? shop.Server) == leading);
             var any = cluster.Founders[random.Next(cluster.Founders.Count)];
             await (step switch
             {
@@ -149,6 +182,7 @@ public sealed class DeploymentTests
                 Step.DeployFollower => Deploy(Other(leader)),
                 Step.Kill => Kill(any),
                 Step.StopAll => StopAll(),
+                Step.JoinDiskless => JoinAndLeaveWithoutDisk(any),
                 _ => JoinAndLeave(step, any),
             });
             await _ledger.Check(any);
@@ -158,7 +192,7 @@ public sealed class DeploymentTests
     private async Task Start()
     {
         await _cluster.StartAll();
-        _ledger = await ShopLedger.Open(_cluster.Founders[0]);
+        _ledger = await ShopLedger.Open(_cluster.Founders[0], hasQueues: _cluster.Deployment != ShopDeployment.Hosted);
     }
 
     private async Task Deploy(ShopInstance shop)
@@ -170,6 +204,7 @@ public sealed class DeploymentTests
 
     private async Task Kill(ShopInstance shop)
     {
+        await _ledger.PublishBurst(shop);
         await _ledger.Serve(Other(shop), async () =>
         {
             await shop.Server.Kill(Cancellation);
@@ -185,19 +220,30 @@ public sealed class DeploymentTests
             await _ledger.AddUnsaved(shop);
         }
 
+        await _ledger.PublishBurst(_cluster.Founders[0]);
         await _cluster.StopAll();
         _cluster.Founders.ForEach(shop => _ledger.RecordExit(shop, isClean: true));
         await _cluster.StartAll();
+    }
+
+    private async Task JoinAndLeaveWithoutDisk(ShopInstance entry)
+    {
+        var shop = _cluster.NewDiskless();
+        AssertStoreFailedNoCall(await _ledger.Serve(entry, () => shop.Server.StartAgain(Cancellation)));
+        await _ledger.PublishBurst(shop);
+        await _ledger.AddUnsaved(shop);
+        AssertStoreFailedNoCall(await _ledger.Serve(entry, () => ShopCluster.Stop(shop.Server)));
+        _ledger.RecordExit(shop, isClean: true);
     }
 
     // The member leaves as the manual says: it stops, and is then removed.
     private async Task JoinAndLeave(Step step, ShopInstance entry)
     {
         var joiner = _cluster.NewJoiner();
-        var shop = step is Step.JoinPlain or Step.JoinWitness ? null : ShopCluster.AsShop(joiner);
+        var shop = step is Step.JoinPlain or Step.JoinWitness ? null : _cluster.AsInstance(joiner);
         if (step is Step.JoinReadReplica or Step.JoinWitness)
         {
-            joiner.Flags.Add(step == Step.JoinWitness ? "--witness" : "--read-replica");
+            joiner.Flags.Add(step == Step.JoinWitness ? "--witness" : "--read-replica=true");
         }
 
         if (step != Step.JoinReadReplica)

@@ -46,6 +46,7 @@ internal static class BenchCommand
         CompareCommand.CreateClient(),
         CompareCommand.CreateInProcess(),
         CompareCommand.CreateOrleans(),
+        CompareCommand.CreateQueues(),
         StoresCommand.Create(),
         StreamsCommand.Create(),
         TestServerCommand.Create(),

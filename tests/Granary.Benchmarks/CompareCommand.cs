@@ -2,6 +2,7 @@ using System.CommandLine;
 using Granary.Benchmarks.Adversity;
 using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Profiles;
+using Granary.Benchmarks.Providers;
 using Granary.TestSupport;
 
 namespace Granary.Benchmarks;
@@ -302,7 +303,19 @@ internal static class CompareCommand
     {
         var rounds = RoundsOption();
         return MeasuringCommand.Create("orleans", "Compare Granary.Orleans with Orleans' providers for Redis and ADO.NET (PostgreSQL), all with durable writes.", [rounds], (parsed, quick, report, cancellationToken) =>
-            new OrleansComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
+            new OrleansComparison(ShortRounds(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
+    }
+
+    public static Command CreateQueues()
+    {
+        var rounds = RoundsOption();
+        var script = new Option<FileInfo>("--sql") { Description = "PostgreSQL-Streaming.sql from Orleans' source.", Required = true };
+        return MeasuringCommand.Create(
+            "queues",
+            "Compare queue streams with Orleans' ADO.NET stream provider on PostgreSQL.",
+            [rounds, script.AcceptExistingOnly()],
+            (parsed, quick, report, token) =>
+                new QueueComparison(ShortRounds(quick, parsed.GetValue(rounds)), parsed.GetRequiredValue(script), report).Run(token));
     }
 
     public static Command CreateLateness()
@@ -342,6 +355,10 @@ internal static class CompareCommand
         Duration = TimeSpan.FromSeconds(5),
         RestartKeys = quick ? 200_000 : 1_000_000,
     };
+
+    // For comparisons whose processes run through all rounds, so that the first round warms them up.
+    private static CompareOptions ShortRounds(bool quick, int? rounds) =>
+        Options(quick, rounds) with { Warmup = TimeSpan.FromSeconds(1), Duration = TimeSpan.FromSeconds(2) };
 
     private static Option<ClusterEngine> EngineOption() => new("--engine") { Description = "Granary's engine.", DefaultValueFactory = _ => ClusterEngine.Raft };
 }

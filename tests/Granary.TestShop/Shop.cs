@@ -43,6 +43,11 @@ public static class Shop
         var url = Environment.GetEnvironmentVariable("SHOP_URL") ?? throw new InvalidOperationException("Set SHOP_URL.");
         var drain = Seconds("SHOP_DRAIN_SECONDS") ?? TimeSpan.Zero;
         silo.Services.AddHostedService(services => new ShopEndpoint(url, drain, services.GetRequiredService<IGrainFactory>()));
+        silo.AddShopLifetime();
+    }
+
+    internal static void AddShopLifetime(this ISiloBuilder silo)
+    {
         if (Seconds("SHOP_SHUTDOWN_SECONDS") is { } timeout)
         {
             silo.Configure<HostOptions>(host => host.ShutdownTimeout = timeout);
@@ -59,7 +64,7 @@ public static class Shop
             ? TimeSpan.FromSeconds(int.Parse(text, CultureInfo.InvariantCulture))
             : null;
 
-    private static Dictionary<string, string> SettingsOf(string[] args)
+    internal static Dictionary<string, string> SettingsOf(string[] args)
     {
         Dictionary<string, string> settings = [];
         var words = args.Skip(1).SelectMany(static argument => argument.StartsWith('-') ? argument.Split('=', 2) : [argument]);

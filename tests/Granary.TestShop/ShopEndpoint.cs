@@ -47,13 +47,15 @@ internal sealed class ShopEndpoint(string url, TimeSpan drain, IGrainFactory gra
         catch (Exception exception)
         {
             http.Response.StatusCode = 500;
-            body = $"{exception.GetBaseException().GetType().Name}: {exception.Message}";
+            body = Describe(exception);
         }
 
         http.Response.Close(Encoding.UTF8.GetBytes(body), willBlock: false);
     }
 
-    private static async Task<object> Call(string action, ICartGrain cart) => action switch
+    public static string Describe(Exception exception) => $"{exception.GetBaseException().GetType().Name}: {exception.Message}";
+
+    public static async Task<object> Call(string action, ICartGrain cart) => action switch
     {
         "add" => await cart.Add(),
         "add-unsaved" => await cart.AddUnsaved(),

@@ -22,6 +22,11 @@ public sealed class ShopInstance
 
     public Server Server { get; }
 
+    /// <summary>The store of an instance without a replica.</summary>
+    public Server? RemoteStore { get; init; }
+
+    private KV.KVClient Store => new((RemoteStore ?? Server).Channel);
+
     /// <exception cref="HttpRequestException">The grain call has failed. The message is its error.</exception>
     public async Task<string> Call(string action, string cart)
     {
@@ -32,13 +37,13 @@ public sealed class ShopInstance
 
     public async Task<long> Count(string cart) => long.Parse(await Call("count", cart), CultureInfo.InvariantCulture);
 
-    public async Task Order(string id) => await new KV.KVClient(Server.Channel)
-        .PutAsync(new PutRequest { Key = Utf8Text.Bytes($"orders/{id}") }, cancellationToken: _cancellation);
+    public async Task Order(string id) =>
+        await Store.PutAsync(new PutRequest { Key = Utf8Text.Bytes($"orders/{id}") }, cancellationToken: _cancellation);
 
-    /// <summary>Waits until both kinds of subscription have delivered an order.</summary>
+    /// <summary>Waits until both kinds of subscription have delivered an order. Only one kind works without a replica.</summary>
     public async Task AwaitOrder(string id)
     {
-        await AwaitPut($"shipped/{id}", afterVersion: 0);
+        await (RemoteStore is null ? AwaitPut($"shipped/{id}", afterVersion: 0) : Task.CompletedTask);
         await AwaitPut($"billed/{id}", afterVersion: 0);
     }
 
@@ -60,6 +65,5 @@ public sealed class ShopInstance
     private Task AwaitPut(string key, long afterVersion) =>
         Eventually.Holds($"{key} is put", async () => await VersionOf(key) > afterVersion, Generous, _cancellation);
 
-    private Task<RangeResponse> Read(RangeRequest request) =>
-        new KV.KVClient(Server.Channel).RangeAsync(request, cancellationToken: _cancellation).ResponseAsync;
+    private Task<RangeResponse> Read(RangeRequest request) => Store.RangeAsync(request, cancellationToken: _cancellation).ResponseAsync;
 }

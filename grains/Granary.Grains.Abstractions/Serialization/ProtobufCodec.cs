@@ -25,6 +25,9 @@ public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, IType
     private static readonly Assembly OwnMessages = typeof(PutRequest).Assembly;
     private static readonly ConcurrentDictionary<Type, MessageParser> Parsers = new();
 
+    /// <summary>Whether an application's messages are left to its own serializers.</summary>
+    public bool IsOnlyForGranary { get; init; }
+
     public static IServiceCollection AddTo(IServiceCollection services)
     {
         services.AddSingleton<ProtobufCodec>();
@@ -88,7 +91,8 @@ public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, IType
         return value;
     }
 
-    private static bool IsSupported(Type type) => type == typeof(ByteString) || (typeof(IMessage).IsAssignableFrom(type) && type.IsClass);
+    private bool IsSupported(Type type) => type == typeof(ByteString)
+        || (typeof(IMessage).IsAssignableFrom(type) && type.IsClass && (!IsOnlyForGranary || type.Assembly == OwnMessages));
 
     private static MessageParser Parser(Type type) => Parsers.GetOrAdd(type, FindParser);
 

@@ -12,7 +12,8 @@ internal sealed class SubscriptionAdminGrain : Grain, ISubscriptionAdminGrain
 {
     public const string TypeName = "granary-subscription-admin";
 
-    private DeliveryAgent Agent => ServiceProvider.GetRequiredService<DeliveryAgent>();
+    private DeliveryAgent Agent => ServiceProvider.GetService<DeliveryAgent>() ?? ServiceProvider.GetService<RunningAgent>()?.Agent
+        ?? throw new OrleansException("The application of this member is starting or stopping.");
 
     public Task<SubscriptionListResponse> List(SubscriptionListRequest request, string member) =>
         Task.FromResult(Agent.Report().List(request, member));

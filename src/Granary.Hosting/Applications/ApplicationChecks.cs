@@ -73,7 +73,8 @@ internal sealed class ApplicationChecks(List<ServiceDescriptor> added)
         }
 
         var storages = NamesOf<IGrainStorage>().Select(name => services.GetKeyedService<IGrainStorage>(name)?.GetType());
-        var keepsAllHistory = options.AutoCompaction is { RetentionPeriod.Ticks: 0, RetentionRevisions: 0 };
+        var keepsAllHistory = options.AutoCompaction is { RetentionPeriod.Ticks: 0, RetentionRevisions: 0 }
+            && options.AutoCompactionMode != AutoCompactionMode.Adaptive;
         if (keepsAllHistory && UsesEmbeddedStore && storages.Any(IsOfProviderPackage))
         {
             yield return "Grain state is stored without automatic compaction, so each write adds history until the quota stops all " +

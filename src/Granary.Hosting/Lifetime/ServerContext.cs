@@ -7,11 +7,16 @@ namespace Granary.Hosting.Lifetime;
 
 /// <summary>The parts of a server that exist before its store is opened.</summary>
 /// <param name="ConfigureSilo">Adds an embedding application's configuration to the silo; null without such an application.</param>
-/// <param name="IsProgram">Whether the process exists only for this server, and notifies systemd of its state.</param>
-internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnostics, Action<ISiloBuilder>? ConfigureSilo, bool IsProgram)
+/// <param name="CanRestart">Whether the server is replaced when it asks for a restart.</param>
+internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnostics, Action<ISiloBuilder>? ConfigureSilo, bool CanRestart)
 {
     /// <summary>How long a stopping server continues to serve the calls in flight.</summary>
     public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
+
+    public OuterHost? Outer { get; init; }
+
+    /// <summary>Whether the process exists only for this server, and notifies systemd of its state.</summary>
+    public bool IsProgram => CanRestart && Outer is null;
 
     public ServerRestart Restart { get; } = new(Diagnostics.Logger);
 

@@ -8,14 +8,16 @@ internal sealed partial class Diagnostics : IDisposable
 {
     private readonly ServiceProvider? _services;
 
-    public Diagnostics(ServerOptions options)
+    /// <param name="meters">Replaces the server's own meter factory.</param>
+    /// <param name="output">Receives the log instead of standard error.</param>
+    public Diagnostics(ServerOptions options, IMeterFactory? meters = null, ILoggerFactory? output = null)
     {
         _services = new ServiceCollection()
-            .AddLogging(logging => LogOutput.Configure(logging, options.LogLevel, options.LogFormat))
+            .AddLogging(logging => LogOutput.Configure(logging, options.LogLevel, options.LogFormat, output))
             .AddMetrics()
             .BuildServiceProvider();
         Loggers = _services.GetRequiredService<ILoggerFactory>();
-        Meters = _services.GetRequiredService<IMeterFactory>();
+        Meters = meters ?? _services.GetRequiredService<IMeterFactory>();
     }
 
     /// <summary>Wraps the factories of a named store, which disposes of them.</summary>

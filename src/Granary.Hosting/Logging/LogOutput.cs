@@ -3,10 +3,10 @@ using Microsoft.Extensions.Logging.Console;
 
 namespace Granary.Hosting.Logging;
 
-/// <summary>Configures log filtering and formatting. All output goes to standard error.</summary>
+/// <summary>Configures log filtering and formatting. All output goes to standard error, or to an application's log.</summary>
 internal static class LogOutput
 {
-    public static void Configure(ILoggingBuilder logging, LogLevel level, LogFormat format)
+    public static void Configure(ILoggingBuilder logging, LogLevel level, LogFormat format, ILoggerFactory? output = null)
     {
         logging.SetMinimumLevel(level);
         logging.AddLibraryFilter("Orleans", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error, others: level);
@@ -40,7 +40,14 @@ internal static class LogOutput
         // If this category logs at any level, ASP.NET Core creates an activity for each request.
         logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         logging.AddFilter("Microsoft.Extensions.Diagnostics.HealthChecks", LogLevel.None);
-        if (format == LogFormat.Json)
+        if (output is not null)
+        {
+            logging.AddProvider(new ForwardedLog(output));
+
+            // At the default level, the application's own rules decide.
+            logging.AddFilter<ForwardedLog>("Granary", level == LogLevel.Information ? LogLevel.Trace : level);
+        }
+        else if (format == LogFormat.Json)
         {
             logging.AddJsonConsole(json => (json.UseUtcTimestamp, json.TimestampFormat) = (true, "yyyy-MM-ddTHH:mm:ss.fffZ"));
         }

@@ -11,4 +11,7 @@ internal enum SiloTraits
 
     Application = 2,
     Reminders = 4,
+
+    /// <summary>Its process has an application on another silo, which needs the store until it has stopped.</summary>
+    OuterApplication = 8,
 }

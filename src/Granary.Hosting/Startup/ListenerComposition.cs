@@ -14,7 +14,8 @@ namespace Granary.Hosting.Startup;
 /// <summary>Composes what a server and a witness share: Kestrel with its listeners, logging and metrics.</summary>
 internal static class ListenerComposition
 {
-    public static WebApplicationBuilder CreateBuilder(ServerOptions options, IMeterFactory meters, bool hasApplication)
+    public static WebApplicationBuilder CreateBuilder(
+        ServerOptions options, IMeterFactory meters, bool hasApplication, ILoggerFactory? output = null)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "granary" });
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
@@ -24,7 +25,7 @@ internal static class ListenerComposition
         builder.Services.AddSingleton<TrafficCounter>();
         builder.Services.AddSingleton<LongRunningCalls>();
         builder.Services.AddSingleton(new ConnectionLimit(options.MaxConnections, ConnectionLimit.MaxSilentConnections));
-        LogOutput.Configure(builder.Logging, options.LogLevel, options.LogFormat);
+        LogOutput.Configure(builder.Logging, options.LogLevel, options.LogFormat, output);
         HandshakeAttempt.CaptureFailures(builder.Logging);
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listeners.Configure(kestrel, options));
         builder.Services.Configure<SocketTransportOptions>(Listeners.Configure);

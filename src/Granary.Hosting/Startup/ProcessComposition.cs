@@ -15,10 +15,10 @@ internal static class ProcessComposition
     {
         var options = server.Options;
         var builder = ListenerComposition.CreateBuilder(
-            options, server.Diagnostics.Meters, hasApplication: server.ConfigureSilo is not null);
+            options, server.Diagnostics.Meters, hasApplication: server.ConfigureSilo is not null, server.Outer?.Loggers);
         var services = builder.Services;
         services.AddSingleton(options).AddSingleton(server.Restart).AddSingleton(store);
-        builder.UseOrleans(silo => silo.UseGranary(server, network, store));
+        builder.UseOrleans(silo => silo.AddServer(server, network, store));
 
         // Named stores start after the default store, whose state has their catalog, and stop before it.
         NamedStoreComposition.AddTo(services, server, network, store.Catalog);

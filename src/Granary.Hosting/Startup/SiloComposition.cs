@@ -15,7 +15,7 @@ namespace Granary.Hosting.Startup;
 /// <summary>Composes the silo that is in the same process.</summary>
 internal static class SiloComposition
 {
-    public static void UseGranary(this ISiloBuilder silo, ServerContext server, PeerNetwork network, StoreHost store)
+    public static void AddServer(this ISiloBuilder silo, ServerContext server, PeerNetwork network, StoreHost store)
     {
         var options = server.Options;
         silo.AddGranaryGrains(GrainSettings.Of(options));
@@ -32,7 +32,9 @@ internal static class SiloComposition
             // The store's services call grains, so they start after the silo and stop before it. An application needs them for longer.
             silo.Services.AddSingleton<IHostedService>(
                 services => new HostedStep(store.Start, services.GetRequiredService<StoreDeparture>().Run));
-            silo.Services.AddSingleton(static services => new SiloTraitCache(SiloTraits.ReportsPhase, services));
+            var traits = SiloTraits.ReportsPhase | (server.Outer is null ? SiloTraits.None : SiloTraits.OuterApplication);
+            silo.Services.AddSingleton(services => new SiloTraitCache(traits, services));
+            server.Outer?.ConfigureSilo(silo);
         }
 
         if (options.EnableGrainDashboard)

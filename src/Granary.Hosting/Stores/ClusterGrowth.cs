@@ -100,8 +100,8 @@ internal sealed partial class ClusterGrowth(
                 throw new SettingsException(logError);
             }
 
-            // Only a program can restart its silo at another address.
-            if (!server.IsProgram && !HasAddress(peer))
+            // A silo gets another address only by a restart.
+            if (!server.CanRestart && !HasAddress(peer))
             {
                 throw new SettingsException(
                     $"its silo did not start with the address {peer.Advertised}: start it again with --engine=raft");

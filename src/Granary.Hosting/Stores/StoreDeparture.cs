@@ -151,6 +151,7 @@ internal sealed partial class StoreDeparture(
 
     private sealed record Peer(RegisteredMember Member, SiloTraits Traits, MemberPhase Phase)
     {
-        public bool NeedsStore => Traits.HasFlag(SiloTraits.Application) && Phase is MemberPhase.Running or MemberPhase.Draining;
+        public bool NeedsStore =>
+            (Traits & (SiloTraits.Application | SiloTraits.OuterApplication)) != 0 && Phase is MemberPhase.Running or MemberPhase.Draining;
     }
 }

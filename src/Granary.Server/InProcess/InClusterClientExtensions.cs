@@ -1,7 +1,6 @@
 using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Hosting.InProcess;
-using Granary.Server.InProcess;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 
@@ -29,6 +28,7 @@ public static class InClusterClientExtensions
             "services.AddGranaryClient(options => options.Endpoints.Add(URL)).");
         var options = services.GetRequiredService<IOptions<InClusterClientOptions>>().Value;
         var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(Telemetry.Name);
-        return new GranaryClient(new InProcessCalls(adapter, options, TimeProvider.System) { Logger = logger }, TimeProvider.System);
+        var calls = new InProcessCalls(adapter, options.UserName, options.CallTimeout, TimeProvider.System) { Logger = logger };
+        return new GranaryClient(calls, TimeProvider.System);
     }
 }

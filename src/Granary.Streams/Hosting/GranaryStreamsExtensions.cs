@@ -57,26 +57,38 @@ public static class GranaryStreamsExtensions
     public static ISiloBuilder AddGranaryDurableSubscriptions(this ISiloBuilder silo, Action<DurableSubscriptionOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(silo);
-        var services = silo.Services;
+        var services = silo.Services.Configure(configure ?? (static _ => { }));
+        if (services.Any(static service => service.ServiceType == typeof(SubscriptionRegistry)))
+        {
+            return silo;
+        }
+
         if (!services.Any(static service => service.ServiceType == typeof(CommitFanOut)))
         {
             throw new InvalidOperationException(
-                "This silo has no Granary replica. Start it with GranaryHost, or use the streams of Granary.Orleans with a remote store.");
+                "This silo has no Granary replica. Call UseGranary() first, start it with GranaryHost, " +
+                "or use the streams of Granary.Orleans with a remote store.");
         }
 
-        services.AddOptions<DurableSubscriptionOptions>().Configure(configure ?? (static _ => { })).ValidateOnStart()
+        services.AddSingleton<IGrainPropertiesProvider, DeliveryProperties>().AddSingleton<PartitionOwnership>();
+        services.AddSingleton<CheckpointStore>().AddSingleton<DeliveryServices>().AddSingleton<DeliveryAgent>();
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ImplicitSubscriptionStart>();
+        services.AddHostedService(static provider => provider.GetRequiredService<DeliveryAgent>());
+        return silo.AddSubscribingGrains();
+    }
+
+    /// <summary>Adds the grains' side of durable subscriptions, which needs no replica.</summary>
+    internal static ISiloBuilder AddSubscribingGrains(this ISiloBuilder silo)
+    {
+        var services = silo.Services;
+        services.AddOptions<DurableSubscriptionOptions>().ValidateOnStart()
             .Validate(
                 static options => options.CheckpointInterval is { TotalMilliseconds: >= 1, TotalDays: <= 1 },
                 "CheckpointInterval must be between a millisecond and a day.")
             .Validate(
                 static options => options is { RetryLimit: null, OnRetryLimit: null } or { RetryLimit: >= 0, OnRetryLimit: not null },
                 "RetryLimit must be 0 or more, and be set together with OnRetryLimit, which decides whether a commit is skipped.");
-        services.AddSingleton<SubscriberChecks>().AddSingleton<HandlerFailures>();
-        services.AddSingleton<SubscriptionRegistry>().AddSingleton<CheckpointStore>();
-        services.AddSingleton<IGrainPropertiesProvider, DeliveryProperties>().AddSingleton<PartitionOwnership>();
-        services.AddSingleton<DeliveryServices>().AddSingleton<DeliveryAgent>();
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ImplicitSubscriptionStart>();
-        services.AddHostedService(static provider => provider.GetRequiredService<DeliveryAgent>());
+        services.AddSingleton<SubscriberChecks>().AddSingleton<HandlerFailures>().AddSingleton<SubscriptionRegistry>();
         services.AddOptions<OrleansJsonSerializerOptions>().PostConfigure<KeyStreamProvider>(
             static (json, provider) => json.JsonSerializerSettings.Converters.Add(new KeyStreamJsonConverter(provider)));
         return silo.AddGrainExtension<IDeliveryExtension, GrainSubscriber>();

@@ -4,33 +4,52 @@ using Member = Granary.TestSupport.Server;
 namespace Granary.Application.Tests.Support;
 
 /// <summary>Processes of the shop and of other members, and what an operator does with them.</summary>
-internal sealed class ShopCluster(MemberGroup group) : IAsyncDisposable
+internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) : IAsyncDisposable
 {
+    private readonly List<Member> _nonMembers = [];
+
     /// <summary>The shop of this build, unless the variable names another one.</summary>
     public static string Program { get; } = Environment.GetEnvironmentVariable("GRANARY_TEST_SHOP")
         ?? Path.GetFullPath(Path.Combine(AppContext.BaseDirectory.Replace("Application.Tests", "TestShop"), "Granary.TestShop"));
 
     public MemberGroup Group => group;
 
+    public ShopDeployment Deployment => deployment;
+
     public List<ShopInstance> Founders { get; } = [];
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    /// <summary>Creates three members without starting them.</summary>
-    public static async Task<ShopCluster> Prepare(ClusterEngine engine)
+    /// <summary>Creates the instances without starting them.</summary>
+    public static async Task<ShopCluster> Prepare(ClusterEngine engine, ShopDeployment deployment = ShopDeployment.Hosted)
     {
-        var cluster = new ShopCluster(
-            engine == ClusterEngine.Raft ? new RaftGroup(Product.Granary) : await PostgresGroup.Start(0, hasWires: false, Cancellation));
-        var members = cluster.Group is RaftGroup raft ? raft.Prepare(3) : [cluster.NewJoiner(), cluster.NewJoiner(), cluster.NewJoiner()];
-        cluster.Founders.AddRange(members.Select(AsShop));
+        MemberGroup group = engine == ClusterEngine.Raft
+            ? new RaftGroup(deployment == ShopDeployment.SeparateEtcd ? Product.Etcd : Product.Granary)
+            : await PostgresGroup.Start(0, hasWires: false, Cancellation);
+        var cluster = new ShopCluster(group, deployment);
+        if (deployment is ShopDeployment.SeparateEtcd or ShopDeployment.SeparateGranary)
+        {
+            await ((RaftGroup)group).Found(1, Cancellation);
+            cluster.Founders.AddRange([cluster.NewDiskless(), cluster.NewDiskless(), cluster.NewDiskless()]);
+        }
+        else if (deployment == ShopDeployment.Alone)
+        {
+            cluster.Founders.Add(cluster.AsInstance(cluster.NewNonMember()));
+        }
+        else
+        {
+            var members = group is RaftGroup raft ? raft.Prepare(3) : [cluster.NewJoiner(), cluster.NewJoiner(), cluster.NewJoiner()];
+            cluster.Founders.AddRange(members.Select(member => cluster.AsInstance(member)));
+        }
+
         return cluster;
     }
 
-    public static ShopInstance AsShop(Member member)
+    public static ShopInstance AsShop(Member member, Member? remoteStore = null)
     {
         member.Variables["SHOP_STARTUP_CART"] = member.MemberName;
         member.Variables["SHOP_SHUTDOWN_SECONDS"] = "60";
-        return new ShopInstance(member, Program, Cancellation);
+        return new ShopInstance(member, Program, Cancellation) { RemoteStore = remoteStore };
     }
 
     public static async Task Stop(Member member)
@@ -42,6 +61,25 @@ internal sealed class ShopCluster(MemberGroup group) : IAsyncDisposable
     public Task StartAll() => Task.WhenAll(Founders.Select(static shop => shop.Server.StartAgain(Cancellation)));
 
     public Task StopAll() => Task.WhenAll(Founders.Select(static shop => Stop(shop.Server)));
+
+    public ShopInstance AsInstance(Member member, Member? remoteStore = null)
+    {
+        if (deployment != ShopDeployment.Hosted)
+        {
+            member.Variables["SHOP_WEB"] = "true";
+            member.Variables["Orleans__ServiceId"] = "granary";
+        }
+
+        return AsShop(member, remoteStore);
+    }
+
+    public ShopInstance NewDiskless()
+    {
+        var process = NewNonMember();
+        process.Variables["ConnectionStrings__granary"] = string.Join(',', group.Servers.Take(3).Select(static member => member.Address));
+        process.Variables["SHOP_WITHOUT_SHIPMENTS"] = $"{deployment != ShopDeployment.Replicas}";
+        return AsInstance(process, group.Servers[0]);
+    }
 
     public Member NewJoiner()
     {
@@ -68,7 +106,24 @@ internal sealed class ShopCluster(MemberGroup group) : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         TestContext.Current.TestOutputHelper?.WriteLine(group.Logs);
+        foreach (var process in _nonMembers)
+        {
+            TestContext.Current.TestOutputHelper?.WriteLine($"== {process.Endpoint}\n{process.Log}");
+            await process.DisposeAsync();
+        }
+
         await group.DisposeAsync();
+    }
+
+    private Member NewNonMember()
+    {
+        var process = Member.NotStarted(Product.Granary);
+        process.Flags.Add($"--name={process.MemberName}");
+        process.Variables["Orleans__Endpoints__AdvertisedIPAddress"] = "127.0.0.1";
+        process.Variables["Orleans__Endpoints__SiloPort"] = $"{LoopbackPorts.Take()}";
+        process.Variables["Orleans__Endpoints__GatewayPort"] = "0";
+        _nonMembers.Add(process);
+        return process;
     }
 
     // As in etcd, a change is refused until the members have been connected for a while.

@@ -1,9 +1,10 @@
 using System.Collections.Concurrent;
+using System.Globalization;
 
 namespace Granary.Application.Tests.Support;
 
 /// <summary>Makes the customers' calls, and checks that the shop still has everything that it has promised.</summary>
-internal sealed class ShopLedger
+internal sealed class ShopLedger(bool hasQueues)
 {
     public const int Customers = 6;
 
@@ -13,14 +14,17 @@ internal sealed class ShopLedger
     // The least number of items in each cart. A failed call may have added one too.
     private readonly ConcurrentDictionary<string, long> _items = new();
     private readonly List<(string Cart, string Member)> _unsaved = [];
+
+    // The acknowledged items of each queue stream.
+    private readonly int[] _parcels = new int[hasQueues ? Customers : 0];
     private int _carts;
     private int _orders;
 
-    public static async Task<ShopLedger> Open(ShopInstance entry)
+    public static async Task<ShopLedger> Open(ShopInstance entry, bool hasQueues)
     {
         await RegisterReminders(entry);
         await entry.AwaitSubscriptions();
-        return new ShopLedger();
+        return new ShopLedger(hasQueues);
     }
 
     public static Task RegisterReminders(ShopInstance entry) => Task.WhenAll(Reminded.Select(cart => entry.Call("remind", cart)));
@@ -53,31 +57,43 @@ internal sealed class ShopLedger
         ConcurrentBag<string> errors = [];
         var changing = change();
         var orders = Repeat(() => entry.Order($"{_orders++}"), TimeSpan.FromMilliseconds(500));
-        await Task.WhenAll([changing, orders, .. Busy.Select(cart => Repeat(() => Add(cart), TimeSpan.FromMilliseconds(100)))]);
+        var items = Busy.Select(cart => Repeat(() => Add(cart), TimeSpan.FromMilliseconds(100)));
+        var parcels = _parcels.Select((_, stream) => Repeat(() => Publish(entry, stream), TimeSpan.FromMilliseconds(200)));
+        await Task.WhenAll([changing, orders, .. items, .. parcels]);
         return errors;
 
         async Task Repeat(Func<Task> call, TimeSpan pause)
         {
             while (!changing.IsCompleted)
             {
-                await call();
+                try
+                {
+                    await call();
+                }
+                catch (HttpRequestException exception)
+                {
+                    errors.Add(exception.Message);
+                }
+
                 await Task.WhenAny(changing, Task.Delay(pause));
             }
         }
 
         async Task Add(string cart)
         {
-            try
-            {
-                await entry.Call("add", cart);
-                _items.AddOrUpdate(cart, 1, static (_, items) => items + 1);
-            }
-            catch (HttpRequestException exception)
-            {
-                errors.Add(exception.Message);
-            }
+            await entry.Call("add", cart);
+            _items.AddOrUpdate(cart, 1, static (_, items) => items + 1);
         }
     }
+
+    /// <summary>Publishes faster than the subscribers save, so that the queues have a backlog.</summary>
+    public Task PublishBurst(ShopInstance entry) => Task.WhenAll(_parcels.Select(async (_, stream) =>
+    {
+        for (var item = 0; item < 30; item++)
+        {
+            await Publish(entry, stream);
+        }
+    }));
 
     public async Task Check(ShopInstance entry)
     {
@@ -92,5 +108,21 @@ internal sealed class ShopLedger
         {
             await entry.AwaitOrder($"{order}");
         }
+
+        await Task.WhenAll(_parcels.Select((published, stream) => Eventually.Holds(
+            $"stream {stream} delivers {published} items", async () => await Delivered(entry, stream) >= published, Generous, default)));
+    }
+
+    private static async Task<int> Delivered(ShopInstance entry, int stream)
+    {
+        var count = int.Parse(await entry.Call("parcels", $"{stream}"), CultureInfo.InvariantCulture);
+        Assert.True(count >= 0, $"Stream {stream} has skipped an item.");
+        return count;
+    }
+
+    private async Task Publish(ShopInstance entry, int stream)
+    {
+        await entry.Call("publish", $"{stream}/{_parcels[stream]}");
+        _parcels[stream]++;
     }
 }

@@ -32,6 +32,7 @@ public sealed class DependencyTests
         ["Security"] = ["Settings"],
         ["Hosting"] = ["Console", "Orleans.Client", "Security", "Replication.Postgres", "Replication.Raft"],
         ["Server"] = ["Hosting"],
+        ["Orleans.Server"] = ["Hosting", "Orleans"],
         ["Testing"] = ["Server"],
         ["Orleans.Client"] = ["Client"],
         ["Client"] = ["Protos"],

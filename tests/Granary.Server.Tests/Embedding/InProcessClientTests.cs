@@ -4,7 +4,6 @@ using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Hosting.InProcess;
 using Granary.Hosting.Lifetime;
-using Granary.Server.InProcess;
 using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -162,7 +161,7 @@ public sealed class InProcessClientTests
 
         // This call stays open until the server stops, whatever happens before.
         var direct = new InProcessCalls(
-            host.Services.GetRequiredService<InProcessAdapter>(), new InClusterClientOptions(), TimeProvider.System);
+            host.Services.GetRequiredService<InProcessAdapter>(), userName: null, Generous, TimeProvider.System);
         var begun = new TaskCompletionSource();
         var watching = Task.Run(
             async () =>
@@ -229,7 +228,7 @@ public sealed class InProcessClientTests
 
     private static GranaryClient As(GranaryHost host, string user) => new(
         new InProcessCalls(
-            host.Services.GetRequiredService<InProcessAdapter>(), new InClusterClientOptions { UserName = user }, TimeProvider.System),
+            host.Services.GetRequiredService<InProcessAdapter>(), user, Generous, TimeProvider.System),
         TimeProvider.System);
 
     private static async Task<WatchUpdate> FirstAsync(IAsyncEnumerable<WatchUpdate> updates)

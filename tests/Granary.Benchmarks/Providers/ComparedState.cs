@@ -1,4 +1,4 @@
-namespace Granary.Benchmarks.Comparisons;
+namespace Granary.Benchmarks.Providers;
 
 /// <summary>The grain state used in the comparison.</summary>
 [GenerateSerializer]

@@ -2,19 +2,18 @@ using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Hosting.InProcess;
 using Granary.Protos;
 using Grpc.Core;
 using Orleans.Runtime;
 
-namespace Granary.Server.InProcess;
+namespace Granary.Hosting.InProcess;
 
 /// <summary>The client's transport inside a server. It calls the in-process adapter.</summary>
-internal sealed class InProcessCalls(InProcessAdapter adapter, InClusterClientOptions options, TimeProvider time)
-    : DirectCalls(options.CallTimeout, time)
+internal sealed class InProcessCalls(InProcessAdapter adapter, string? userName, TimeSpan callTimeout, TimeProvider time)
+    : DirectCalls(callTimeout, time)
 {
     private readonly CallOrigin _origin =
-        CallOrigin.InProcess(options.UserName) with { ApplicationCalls = adapter.ApplicationCalls.LongRunning };
+        CallOrigin.InProcess(userName) with { ApplicationCalls = adapter.ApplicationCalls.LongRunning };
 
     protected override bool IsRetryable(CallKind kind, RpcException failure, int attempt) =>
         !adapter.ApplicationCalls.LongRunning.AreEnding && base.IsRetryable(kind, failure, attempt);

@@ -1,0 +1,72 @@
+using Granary.Client;
+using Granary.Orleans;
+using Orleans.Streams;
+
+namespace Granary.Samples.Shop;
+
+internal interface ICartGrain : IGrainWithStringKey
+{
+    Task<string[]> Products();
+
+    /// <summary>Returns false if the product has no price.</summary>
+    Task<bool> TryAdd(string product, CancellationToken cancellationToken);
+
+    /// <summary>Returns null if the cart is empty.</summary>
+    Task<Order?> CheckOut();
+}
+
+/// <summary>A customer's cart. It publishes its order to a queue stream, and a reminder empties it if it is abandoned.</summary>
+internal sealed class CartGrain(IGranaryClient store, IConfiguration configuration) : SavingGrain<CartGrain.Cart>, ICartGrain, IRemindable
+{
+    private const string Expiry = "expiry";
+
+    public Task<string[]> Products() => Task.FromResult(State.Order?.Products ?? []);
+
+    public async Task<bool> TryAdd(string product, CancellationToken cancellationToken)
+    {
+        var price = await store.GetAsync(ProductGrain.Prefix + product, cancellationToken);
+        if (price is null || !uint.TryParse(price.Value.Span, out var cents))
+        {
+            return false;
+        }
+
+        var lifetime = configuration.GetValue<TimeSpan>("Shop:CartLifetime");
+        await this.RegisterOrUpdateReminder(Expiry, lifetime, period: TimeSpan.FromMinutes(1), cancellationToken);
+        State.Order = new Order(Guid.NewGuid(), [.. State.Order?.Products ?? [], product], (State.Order?.Cents ?? 0) + cents);
+        await Save();
+        return true;
+    }
+
+    // If the cart cannot be emptied, the customer's retry publishes the order again, with the same ID.
+    public async Task<Order?> CheckOut()
+    {
+        var order = State.Order;
+        if (order is not null)
+        {
+            var streams = this.GetStreamProvider(GranaryQueueStreams.ProviderName);
+            await streams.GetStream<Order>(ShippingGrain.Namespace, this.GetPrimaryKeyString()).OnNextAsync(order);
+            await Empty();
+        }
+
+        return order;
+    }
+
+    public Task ReceiveReminder(string reminderName, TickStatus status) => Empty();
+
+    private async Task Empty()
+    {
+        State.Order = null;
+        await Save();
+        if (await this.GetReminder(Expiry) is { } reminder)
+        {
+            await this.UnregisterReminder(reminder);
+        }
+    }
+
+    [GenerateSerializer]
+    internal sealed class Cart
+    {
+        [Id(0)]
+        public Order? Order { get; set; }
+    }
+}

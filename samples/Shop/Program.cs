@@ -1,0 +1,26 @@
+using Granary.Client;
+using Granary.Orleans;
+using Granary.Samples.Shop;
+using OpenTelemetry;
+
+var builder = WebApplication.CreateBuilder(args);
+builder.UseOrleans(silo => silo.UseGranary());
+if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
+{
+    builder.Services.AddOpenTelemetry().WithTracing(tracing => tracing.AddSource("Microsoft.AspNetCore")).UseOtlpExporter();
+}
+
+var app = builder.Build();
+app.MapHealthChecks("/health");
+app.MapPut("/prices/{product}/{cents:int:min(0)}", (string product, int cents, IGranaryClient store, CancellationToken aborted) =>
+    store.PutAsync(ProductGrain.Prefix + product, $"{cents}", cancellationToken: aborted));
+app.MapGet("/prices/{product}", (string product, IGrainFactory grains) => grains.GetGrain<IProductGrain>(product).PriceHistory());
+app.MapGet("/carts/{customer}", (string customer, IGrainFactory grains) => grains.GetGrain<ICartGrain>(customer).Products());
+app.MapPost("/carts/{customer}/{product}", async (string customer, string product, IGrainFactory grains, CancellationToken aborted) =>
+    await grains.GetGrain<ICartGrain>(customer).TryAdd(product, aborted) ? Results.NoContent() : Results.NotFound("It has no price."));
+app.MapPost("/orders/{customer}", async (string customer, IGrainFactory grains) =>
+    await grains.GetGrain<ICartGrain>(customer).CheckOut() is { } order ? Results.Ok(order) : Results.Conflict("The cart is empty."));
+app.MapGet("/orders/{customer}", (string customer, IGrainFactory grains) => grains.GetGrain<IShippingGrain>(customer).Shipped());
+app.MapGet("/failed-orders", (DeadLetters letters, CancellationToken aborted) =>
+    letters.ListAsync(aborted).SelectMany(letter => letter.GetItems<Order>()));
+app.Run();

@@ -1,0 +1,107 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using Granary.Hosting;
+using Granary.Settings;
+using Microsoft.Extensions.Configuration;
+
+namespace Granary.Orleans.Server.Deployments;
+
+/// <summary>Translates the configuration's section <c>Granary</c> into the server's flags: <c>DataDir</c> is <c>--data-dir</c>.</summary>
+internal static partial class SettingsSection
+{
+    private const string Name = "Granary";
+
+    private static readonly Dictionary<string, Flag> ByKey =
+        Flags.Effective.ToDictionary(static flag => Bare(flag.Name), StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>Returns the flags that have a value. Relative paths start at the content root.</summary>
+    /// <exception cref="OrleansConfigurationException">A setting is unknown, or has no simple value.</exception>
+    public static Dictionary<string, string> Read(IConfiguration configuration, string contentRoot)
+    {
+        var section = configuration.GetSection(Name);
+        if (!string.IsNullOrEmpty(section.Value))
+        {
+            throw new OrleansConfigurationException($"{Name} must be a section. A store's address belongs in ConnectionStrings:granary.");
+        }
+
+        Dictionary<string, string> flags = [];
+        foreach (var setting in section.GetChildren())
+        {
+            var flag = ByKey.GetValueOrDefault(Bare(setting.Key)) ?? throw Unknown(setting);
+            var value = ValueOf(setting, flag);
+            if (value.Length > 0 && !flags.TryAdd(flag.Name, Convert(value, flag, contentRoot)))
+            {
+                throw new OrleansConfigurationException($"{setting.Path} is set in two spellings. Use {KeyOf(flag)} everywhere.");
+            }
+        }
+
+        return flags;
+    }
+
+    public static IEnumerable<string> Keys(IConfiguration configuration) =>
+        configuration.GetSection(Name).GetChildren().Select(static setting => setting.Path);
+
+    /// <summary>Returns the variables that the <c>granary</c> program would read, such as <c>ETCD_DATA_DIR</c>.</summary>
+    public static IEnumerable<string> ServerVariables(IConfiguration configuration) => configuration.GetChildren()
+        .Select(static setting => setting.Key)
+        .Where(static key => key.Split('_', 2) is ["ETCD" or "GRANARY", var flag] && ByKey.ContainsKey(Bare(flag)));
+
+    /// <exception cref="OrleansConfigurationException">A value is wrong.</exception>
+    public static ServerOptions Parse(Dictionary<string, string> flags)
+    {
+        try
+        {
+            var environment = new Dictionary<string, string>();
+            var options = ServerSettings.Read(flags, configFile: null, environment, static warning => throw new SettingsException(warning));
+            return options.Raft.IsWitness
+                ? throw new SettingsException("--witness has no replica for an application: run it with the granary command")
+                : options with { Advisories = [.. options.Advisories.Select(WithKeys)] };
+        }
+        catch (SettingsException exception)
+        {
+            throw Explain(exception);
+        }
+    }
+
+    public static OrleansConfigurationException Explain(Exception failure) => new($"Granary cannot start: {WithKeys(failure.Message)}");
+
+    private static string WithKeys(string message) =>
+        FlagName().Replace(message, static match => ByKey.TryGetValue(Bare(match.Value), out var flag) ? KeyOf(flag) : match.Value);
+
+    private static string Bare(string name) => string.Concat(name.Where(static letter => letter is not ('-' or '_')));
+
+    private static string KeyOf(Flag flag) => $"{Name}:{Bare(CultureInfo.InvariantCulture.TextInfo.ToTitleCase(flag.Name))}";
+
+    // A value from a later source, such as a variable, replaces an array.
+    private static string ValueOf(IConfigurationSection setting, Flag flag)
+    {
+        var items = setting.GetChildren().Select(item => int.TryParse(item.Key, out _) && item.Value is { } value
+            ? value
+            : throw new OrleansConfigurationException($"{setting.Path} needs a value or an array of values, not a section."));
+        return setting.Value is { Length: > 0 } own ? own.Trim() : string.Join(flag.IsRepeatable ? Flag.Separator : ',', items);
+    }
+
+    private static string Convert(string value, Flag flag, string contentRoot)
+    {
+        if ((flag.Name == "data-dir" || flag.Name.EndsWith("-file", StringComparison.Ordinal)) && !value.StartsWith('~'))
+        {
+            return Path.Combine(contentRoot, value);
+        }
+
+        var takesTime = flag.IsDuration || flag.Name == "auto-compaction-retention";
+        return takesTime && value.Contains(':') && TimeSpan.TryParse(value, CultureInfo.InvariantCulture, out var time)
+            ? FormattableString.Invariant($"{(long)time.TotalMilliseconds}ms")
+            : value;
+    }
+
+    private static OrleansConfigurationException Unknown(IConfigurationSection setting)
+    {
+        var remedy = Spelling.Closest(Bare(setting.Key), ByKey.Keys) is { } close
+            ? $"Did you mean {KeyOf(ByKey[close])}?"
+            : "The section has the server's flags, such as DataDir. A store's address belongs in ConnectionStrings:granary.";
+        return new OrleansConfigurationException($"{setting.Path} is not a setting. {remedy}");
+    }
+
+    [GeneratedRegex("--[a-z][a-z0-9-]*|^[a-z]+-[a-z-]+(?=:)")]
+    private static partial Regex FlagName();
+}

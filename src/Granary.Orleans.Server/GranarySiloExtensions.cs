@@ -1,0 +1,85 @@
+using Granary.Client;
+using Granary.Orleans;
+using Granary.Orleans.Server.Deployments;
+using Granary.Orleans.Server.KeyStreams;
+using Granary.Orleans.Server.Silos;
+using Granary.Orleans.Server.Stores;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Orleans.Providers;
+using Orleans.Storage;
+
+namespace Orleans.Hosting;
+
+/// <summary>Gives an Orleans application its infrastructure from one Granary store.</summary>
+public static class GranarySiloExtensions
+{
+    /// <summary>
+    /// Adds clustering, the default grain storage, <c>PubSubStore</c>, reminders, queue streams and an <see cref="IGranaryClient"/>. A
+    /// provider that the application registers itself takes precedence.
+    /// </summary>
+    /// <remarks>
+    /// The configuration decides where the store is. With the connection string <c>granary</c>, it is elsewhere. Otherwise it runs in this
+    /// process, with the settings of the section <c>Granary</c>, and by default in a local directory.
+    /// </remarks>
+    /// <example>
+    /// <code>
+    /// var builder = WebApplication.CreateBuilder(args);
+    /// builder.UseOrleans(silo =&gt; silo.UseGranary());
+    /// </code>
+    /// </example>
+    public static ISiloBuilder UseGranary(this ISiloBuilder silo)
+    {
+        ArgumentNullException.ThrowIfNull(silo);
+        var services = silo.Services;
+        if (services.Has<Granary.Settings.ServerOptions>())
+        {
+            throw new InvalidOperationException(
+                "UseGranary() starts a store of its own, and cannot be used within GranaryHost. Call it in builder.UseOrleans(...).");
+        }
+
+        if (services.Has<Deployment>())
+        {
+            return silo;
+        }
+
+        // No registration depends on the configuration, which a test host completes only when it builds the application.
+        var client = ServiceDescriptor.Singleton(static provider => provider.GetRequiredService<ApplicationStore>().CreateClient());
+        ProviderClient.WithdrawDefault(services);
+        services.TryAdd(client);
+        services.AddSingleton(provider => new Deployment(provider, services, client));
+        ApplicationStore.AddTo(services);
+        AddProviders(silo);
+        SiloEndpoints.AddTo(services);
+        SiloAdmission.AddTo(services);
+        SiloExit.AddTo(services);
+        GrainSeparation.KeepApplication(silo);
+        Observability.AddTo(silo);
+        KeyStreamComposition.AddTo(silo);
+        return silo;
+    }
+
+    // One that is registered later replaces these.
+    private static void AddProviders(ISiloBuilder silo)
+    {
+        if (!silo.Services.Has<IMembershipTable>())
+        {
+            silo.UseGranaryClustering();
+        }
+
+        if (!silo.Services.Has<IReminderTable>())
+        {
+            silo.UseGranaryReminderService();
+        }
+
+        string[] storages = [ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME];
+        foreach (var name in storages.Where(name => !silo.Services.Has<IGrainStorage>(name)))
+        {
+            silo.AddGranaryGrainStorage(name);
+        }
+
+        silo.AddGranaryQueueStreams(GranaryQueueStreams.ProviderName).AddGranaryImplicitSubscriptions();
+    }
+
+    private static bool Has<T>(this IServiceCollection services, string? name = null) =>
+        services.Any(service => service.ServiceType == typeof(T) && Equals(service.ServiceKey, name));
+}

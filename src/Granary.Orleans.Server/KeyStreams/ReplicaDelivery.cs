@@ -1,0 +1,113 @@
+using Granary.Orleans.Server.Stores;
+using Granary.Storage.Replicas;
+using Granary.Streams.Delivery;
+using Granary.Streams.Reading;
+using Granary.Streams.Registry;
+using Granary.Streams.Subscribers;
+
+namespace Granary.Orleans.Server.KeyStreams;
+
+/// <summary>Delivers the changes of this process's replica to the application's grains, with an agent for each run of the server.</summary>
+internal sealed partial class ReplicaDelivery(
+    ApplicationStore store, ImplicitBindings bindings, IServiceProvider services, ILogger<ReplicaDelivery> logger)
+    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+{
+    // An instance's store serves this one a little before its silo is active.
+    private static readonly TimeSpan ReplicaTimeout = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private Task _delivering = Task.CompletedTask;
+
+    public void Participate(ISiloLifecycle lifecycle)
+    {
+        if (store.Server is null)
+        {
+            // A silo that fails once it is active delays the next one's join.
+            lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.BecomeActive - 1, RequireReplica);
+            return;
+        }
+
+        lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.ApplicationServices - 1, RecordStarts);
+        lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.Active, Start, Stop);
+    }
+
+    public void Dispose() => _stopping.Cancel();
+
+    [LoggerMessage(1, LogLevel.Warning, "Cannot deliver the subscriptions to keys; retrying.")]
+    private static partial void LogFailed(ILogger logger, Exception exception);
+
+    private static CheckpointStore CheckpointsOf(ServerRun run) => ActivatorUtilities.CreateInstance<CheckpointStore>(run.Services);
+
+    // New implicit subscriptions start before a startup task or a grain of this silo can write.
+    private async Task RecordStarts(CancellationToken cancellationToken)
+    {
+        using var use = await store.Server!.TryUse(Timeout.InfiniteTimeSpan, cancellationToken);
+        foreach (var binding in use is null ? [] : bindings.All)
+        {
+            await CheckpointsOf(use!.Value.Run).StartOf(binding, cancellationToken);
+        }
+    }
+
+    private Task Start(CancellationToken cancellationToken)
+    {
+        _delivering = Task.Run(() => Deliver(store.Server!), CancellationToken.None);
+        return Task.CompletedTask;
+    }
+
+    private async Task RequireReplica(CancellationToken cancellationToken)
+    {
+        var manifests = services.GetRequiredService<IClusterManifestProvider>();
+        for (var waited = TimeSpan.Zero; bindings.All is [var first, ..] && !GrainKeyStreams.HasReplica(manifests); waited += PollInterval)
+        {
+            if (waited > ReplicaTimeout)
+            {
+                throw new OrleansConfigurationException(
+                    $"The subscription of the grain type {first.Type} to '{first.Namespace}' {GrainKeyStreams.NoReplica}");
+            }
+
+            await Task.Delay(PollInterval, cancellationToken);
+        }
+    }
+
+    private async Task Stop(CancellationToken cancellationToken)
+    {
+        await _stopping.CancelAsync();
+        await _delivering.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task Deliver(SupervisedServer server)
+    {
+        while (!_stopping.IsCancellationRequested && await server.TryUse(Timeout.InfiniteTimeSpan, _stopping.Token) is { } use)
+        {
+            try
+            {
+                using (use)
+                {
+                    await Deliver(use.Run);
+                }
+            }
+            catch (Exception exception) when (!_stopping.IsCancellationRequested)
+            {
+                LogFailed(logger, exception);
+                await Task.Delay(RetryInterval, _stopping.Token);
+            }
+        }
+    }
+
+    private async Task Deliver(ServerRun run)
+    {
+        var delivery = ActivatorUtilities.CreateInstance<DeliveryServices>(
+            services,
+            run.Services.GetRequiredService<Replica>(),
+            run.Services.GetRequiredService<CommitFanOut>(),
+            run.Services.GetRequiredService<SubscriptionMetrics>());
+        using var agent = ActivatorUtilities.CreateInstance<DeliveryAgent>(services, CheckpointsOf(run), delivery);
+        await agent.StartAsync(_stopping.Token);
+        run.Services.GetRequiredService<RunningAgent>().Agent = agent;
+        await Task.WhenAny(agent.ExecuteTask!, run.Ending);
+        await agent.StopAsync(CancellationToken.None);
+        await agent.ExecuteTask!;
+    }
+}

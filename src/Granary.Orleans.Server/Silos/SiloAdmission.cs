@@ -1,0 +1,100 @@
+using Granary.Client;
+using Granary.Orleans.Clustering;
+using Granary.Orleans.Server.Deployments;
+using Granary.Orleans.Storage;
+using Granary.Platform;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+
+namespace Granary.Orleans.Server.Silos;
+
+/// <summary>Prepares the join of a silo whose process has a durable replica.</summary>
+internal sealed partial class SiloAdmission(
+    Deployment deployment, IGranaryClient client, IOptions<ClusterOptions> cluster, ILocalSiloDetails silo, ILogger<SiloAdmission> logger,
+    IMembershipTable table) : ILifecycleParticipant<ISiloLifecycle>
+{
+    private const string ServiceIdOfGranaryHost = "granary";
+
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
+
+    public static void AddTo(IServiceCollection services) => services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloAdmission>();
+
+    public void Participate(ISiloLifecycle lifecycle)
+    {
+        if (deployment is { Server.HasDataDirectory: true, IsTestCluster: false })
+        {
+            lifecycle.Subscribe(nameof(SiloAdmission), ServiceLifecycleStage.RuntimeInitialize, token =>
+                Delays.Retry<bool, GranaryException>(() => Prepare(token), IsRetried, TimeProvider.System, token));
+        }
+    }
+
+    [LoggerMessage(
+        1,
+        LogLevel.Warning,
+        "The silos find each other by {Table}. Grains lose state unless exactly the silos of one cluster share this store. " +
+        "To ensure that, remove UseLocalhostClustering() or the like.")]
+    private static partial void LogOtherTable(ILogger logger, string table);
+
+    [LoggerMessage(2, LogLevel.Warning, "The silo waits for its store: {Reason}")]
+    private static partial void LogWaiting(ILogger logger, string reason);
+
+    // A stored alarm is disarmed shortly after the start.
+    private bool IsRetried(GranaryException failure)
+    {
+        LogWaiting(logger, failure.Message);
+        return failure.IsTransient || failure.StatusCode == Grpc.Core.StatusCode.ResourceExhausted;
+    }
+
+    private async Task<bool> Prepare(CancellationToken cancellationToken)
+    {
+        await RequireServiceOfState(cancellationToken);
+        if (table is GranaryMembershipTable)
+        {
+            await RetirePredecessor(cancellationToken);
+        }
+        else
+        {
+            LogOtherTable(logger, table.GetType().Name);
+        }
+
+        return true;
+    }
+
+    // Otherwise every grain of an application that has moved from GranaryHost would silently start empty.
+    private async Task RequireServiceOfState(CancellationToken cancellationToken)
+    {
+        var own = cluster.Value.ServiceId;
+        if (own == ClusterOptions.DefaultServiceId && await HasState(ServiceIdOfGranaryHost) && !await HasState(own))
+        {
+            throw new OrleansConfigurationException(
+                $"The store has the grain state of GranaryHost. Set Orleans:ServiceId to \"{ServiceIdOfGranaryHost}\" to keep using it, " +
+                $"or to another name than \"{own}\" to start without it.");
+        }
+
+        async Task<bool> HasState(string service)
+        {
+            var keys = KeyRange.Prefix(GranaryGrainStorage.PrefixOf(service));
+            return (await client.RangeAsync(keys, new RangeOptions { CountOnly = true }, cancellationToken)).Count > 0;
+        }
+    }
+
+    // This process has locked the member's data directory, so the member's previous silo is gone. Orleans knows that only if it had the
+    // same address, and would otherwise probe it for a long time before this silo could join.
+    private async Task RetirePredecessor(CancellationToken cancellationToken)
+    {
+        var key = new MembershipKeys(cluster.Value.ClusterId).SiloOfMember((await client.GetStatusAsync(cancellationToken)).MemberId);
+        if (await client.GetAsync(key, cancellationToken) is { } last)
+        {
+            var previous = SiloAddress.FromParsableString(last.Value.ToString());
+            while (await table.ReadRowAsync(previous, cancellationToken) is { Members: [({ Status: not SiloStatus.Dead }, _)] } read)
+            {
+                var (row, etag) = read.Members[0];
+                row.Status = SiloStatus.Dead;
+                row.AddSuspector(silo.SiloAddress, DateTime.UtcNow);
+                await table.UpdateRowAsync(row, etag, read.Version.Next(), cancellationToken);
+            }
+        }
+
+        await client.PutAsync(key, silo.SiloAddress.ToParsableString(), cancellationToken: cancellationToken);
+    }
+}

@@ -1,0 +1,31 @@
+using System.Reflection;
+using Granary.Grains.KeyRanges;
+using Granary.Hosting;
+using Granary.Streams;
+using Granary.WebConsole.GrainDashboard;
+using Orleans.Configuration;
+
+namespace Granary.Orleans.Server.Stores;
+
+/// <summary>Gives each of the process's two silos only its own grains. Orleans finds those of all assemblies for both.</summary>
+internal static class GrainSeparation
+{
+    private static readonly HashSet<Assembly> OfStore =
+        [typeof(KeyRangeOptions).Assembly, typeof(GranaryServer).Assembly, typeof(GranaryStreamsExtensions).Assembly];
+
+    // The further ones that a plain member has grains from.
+    private static readonly HashSet<string?> Libraries =
+        ["Orleans.Runtime", "Orleans.Streaming", "Orleans.Persistence.Memory", "Orleans.Dashboard"];
+
+    public static void KeepApplication(ISiloBuilder silo)
+    {
+        silo.LeaveOutGrainsOfNoDashboard();
+        RemoveGrains(silo, OfStore.Contains);
+    }
+
+    public static void KeepStore(ISiloBuilder silo) =>
+        RemoveGrains(silo, static assembly => !OfStore.Contains(assembly) && !Libraries.Contains(assembly.GetName().Name));
+
+    private static void RemoveGrains(ISiloBuilder silo, Func<Assembly, bool> isRemoved) => silo.Services.PostConfigure<GrainTypeOptions>(
+        grains => grains.Classes.RemoveWhere(grain => isRemoved(grain.Assembly)));
+}

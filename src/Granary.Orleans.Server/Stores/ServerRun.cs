@@ -1,0 +1,57 @@
+using Granary.Client.Connections;
+using Granary.Hosting;
+using Granary.Hosting.InProcess;
+
+namespace Granary.Orleans.Server.Stores;
+
+/// <summary>One server, between its start and its restart or stop. It stays open while it is in use, and is thread-safe.</summary>
+internal sealed class ServerRun(GranaryServer server, TimeSpan callTimeout)
+{
+    private readonly TaskCompletionSource _ending = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _unused = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The supervisor is one of them, until the end.
+    private int _users = 1;
+
+    public IServiceProvider Services => server.Services;
+
+    public ICalls Calls { get; } =
+        new InProcessCalls(server.Services.GetRequiredService<InProcessAdapter>(), userName: null, callTimeout, TimeProvider.System);
+
+    /// <summary>Completes when the users must leave.</summary>
+    public Task Ending => _ending.Task;
+
+    /// <summary>Returns null if the run is ending.</summary>
+    public Use? TryUse()
+    {
+        Interlocked.Increment(ref _users);
+        if (!Ending.IsCompleted)
+        {
+            return new Use(this);
+        }
+
+        Leave();
+        return null;
+    }
+
+    public async Task End()
+    {
+        _ending.SetResult();
+        Leave();
+        await Services.GetRequiredService<InProcessAdapter>().ApplicationCalls.LongRunning.EndAll();
+        await _unused.Task;
+    }
+
+    private void Leave()
+    {
+        if (Interlocked.Decrement(ref _users) == 0)
+        {
+            _unused.TrySetResult();
+        }
+    }
+
+    public readonly record struct Use(ServerRun Run) : IDisposable
+    {
+        public void Dispose() => Run.Leave();
+    }
+}

@@ -1,0 +1,100 @@
+using Granary.Grains.Replication;
+using Granary.Hosting;
+using Granary.Hosting.Lifetime;
+using Granary.Settings;
+
+namespace Granary.Orleans.Server.Stores;
+
+/// <summary>Runs the server in the background, and replaces it when it asks for a restart. The application keeps running.</summary>
+internal sealed class SupervisedServer : IAsyncDisposable
+{
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly TaskCompletionSource _draining = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile TaskCompletionSource<ServerRun> _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public SupervisedServer(ServerOptions options, OuterHost outer, TimeSpan callTimeout)
+    {
+        CallTimeout = callTimeout;
+
+        // The server must not inherit the trace or the request context of its first caller.
+        using (ExecutionContext.SuppressFlow())
+        {
+            Ended = Task.Run(() => Run(options, outer));
+        }
+    }
+
+    public TimeSpan CallTimeout { get; }
+
+    /// <summary>Completes with the failure that has ended the server for good, or with null after a stop.</summary>
+    public Task<Exception?> Ended { get; }
+
+    /// <summary>Waits until a server runs, and keeps it open until the result is disposed of. Returns null if none will.</summary>
+    public async ValueTask<ServerRun.Use?> TryUse(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        while (!Ended.IsCompleted)
+        {
+            var current = _current.Task;
+            if (!current.IsCompleted)
+            {
+                await Task.WhenAny(current, Ended).WaitAsync(timeout, cancellationToken);
+            }
+            else if ((await current).TryUse() is { } use)
+            {
+                return use;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Asks the other members to keep the quorum, because the application is stopping, and still has state to save.</summary>
+    public void BeginDrain() => _draining.TrySetResult();
+
+    // The source is only canceled, because a fatal error and the host can both stop the server.
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await Ended;
+    }
+
+    private async Task<Exception?> Run(ServerOptions options, OuterHost outer)
+    {
+        try
+        {
+            if (ProcessLimits.Check() is { } shortage)
+            {
+                return new SettingsException(shortage);
+            }
+
+            await GranaryServer.Start(options, _stopping.Token, configureSilo: null, Supervise, outer);
+            return null;
+        }
+        catch (Exception exception)
+        {
+            return _stopping.IsCancellationRequested && exception is OperationCanceledException ? null : exception;
+        }
+    }
+
+    private async Task<bool> Supervise(GranaryServer started)
+    {
+        await using var server = started;
+        var run = new ServerRun(server, CallTimeout);
+        _current.SetResult(run);
+        Task ended = server.Failed.WaitAsync(_stopping.Token);
+        if (await Task.WhenAny(ended, _draining.Task) != ended)
+        {
+            server.Services.GetRequiredService<LocalPhase>().Enter(MemberPhase.Draining);
+            await ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await run.End();
+        if (_stopping.IsCancellationRequested)
+        {
+            return false;
+        }
+
+        var canRestart = server is { NeedsRestart: true, IsOutOfMemory: false, FailedService: null };
+        return canRestart ? true : throw new ServerFailedException(await server.Failed);
+    }
+}

@@ -1,0 +1,82 @@
+using Granary.Client;
+using Granary.TestShop;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Application.Tests.Support;
+
+/// <summary>The base of tests that run web applications with <c>UseGranary()</c> in their own process.</summary>
+public abstract class WebTest : IAsyncDisposable
+{
+    private readonly List<WebApplication> _apps = [];
+
+    protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    protected string ContentRoot { get; } = Directory.CreateTempSubdirectory("granary-web-").FullName;
+
+    /// <summary>The client URL of the store, unless a test sets another.</summary>
+    protected string StoreUrl { get; } = $"http://127.0.0.1:{LoopbackPorts.Take()}";
+
+    protected RecordedLog Log { get; } = new();
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_apps.ToList().Select(Stop));
+        TestContext.Current.TestOutputHelper?.WriteLine(string.Join('\n', Log.Messages.TakeLast(60)));
+        Directory.Delete(ContentRoot, recursive: true);
+        GC.SuppressFinalize(this);
+    }
+
+    protected static IGranaryClient StoreOf(IHost app) => app.Services.GetRequiredService<IGranaryClient>();
+
+    protected static IGrainFactory GrainsOf(IHost app) => app.Services.GetRequiredService<IGrainFactory>();
+
+    protected static ICartGrain Cart(IHost app, string key) => GrainsOf(app).GetGrain<ICartGrain>(key);
+
+    /// <summary>Places an order, and waits for the grain that subscribes to its key.</summary>
+    protected static async Task Ship(IHost app, string order)
+    {
+        var store = StoreOf(app);
+        await store.PutAsync($"orders/{order}", "", cancellationToken: Cancellation);
+        await Eventually.Holds("it is shipped", async () => await store.GetAsync($"shipped/{order}") is not null, Generous, Cancellation);
+    }
+
+    protected Task<WebApplication> Start(params string[] settings) => Start(static silo => silo.UseGranary(), settings);
+
+    protected async Task<WebApplication> Start(Action<ISiloBuilder> configure, params string[] settings)
+    {
+        string[] defaults =
+        [
+            "urls=http://127.0.0.1:0", $"Granary:ListenClientUrls={StoreUrl}", "Orleans:Endpoints:AdvertisedIPAddress=127.0.0.1",
+            $"Orleans:Endpoints:SiloPort={LoopbackPorts.Take()}", "Orleans:Endpoints:GatewayPort=0",
+        ];
+        var builder = WebApplication.CreateBuilder([$"contentRoot={ContentRoot}", .. defaults, .. settings]);
+        builder.Logging.ClearProviders().AddProvider(Log).SetMinimumLevel(LogLevel.Warning).AddFilter("Granary", LogLevel.Information);
+        builder.UseOrleans(configure);
+        var app = builder.Build();
+        app.MapHealthChecks("/health");
+        app.MapGet("/add", () => Cart(app, "web").Add());
+        app.MapGet("/lock", (CancellationToken aborted) => GrainsOf(app).GetGrain<IProbeGrain>("web").TakeLock(aborted));
+        try
+        {
+            await app.StartAsync(Cancellation).WaitAsync(Generous, Cancellation);
+        }
+        catch
+        {
+            await app.DisposeAsync();
+            throw;
+        }
+
+        _apps.Add(app);
+        return app;
+    }
+
+    protected async Task Stop(WebApplication app)
+    {
+        _apps.Remove(app);
+        await app.StopAsync(CancellationToken.None);
+        await app.DisposeAsync();
+    }
+}

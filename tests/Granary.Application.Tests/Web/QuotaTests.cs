@@ -1,0 +1,77 @@
+using Granary.Client;
+
+namespace Granary.Application.Tests.Web;
+
+/// <summary>The store of an application manages its space without an operator.</summary>
+public sealed class QuotaTests : WebTest
+{
+    private const int QuotaBytes = 2 << 20;
+    private const int StateBytes = 200_000;
+
+    private static readonly string Quota = $"Granary:QuotaBackendBytes={QuotaBytes}";
+
+    [Fact]
+    public async Task A_grain_rewrites_the_quota_many_times_and_history_stays_while_there_is_space()
+    {
+        var app = await Start(Quota);
+        var grain = GrainsOf(app).GetGrain<IBlobGrain>(0);
+        var first = new RangeOptions { Revision = 1 };
+        await grain.Write(StateBytes);
+        await grain.Write(StateBytes);
+        await StoreOf(app).RangeAsync("key", first, Cancellation);
+
+        for (var written = 0; written < Tier.Count(quick: 10, full: 100) * QuotaBytes; written += StateBytes)
+        {
+            await grain.Write(StateBytes);
+        }
+
+        await Assert.ThrowsAsync<CompactedException>(() => StoreOf(app).RangeAsync("key", first, Cancellation));
+        await Ship(app, "1");
+    }
+
+    [Theory]
+    [InlineData("adaptive")]
+    [InlineData("periodic")]
+    public async Task When_live_data_fills_the_quota_the_application_restarts_deletes_and_writes_again(string firstMode)
+    {
+        var app = await Start(Quota, $"Granary:AutoCompactionMode={firstMode}", "ShutdownTimeoutSeconds=5");
+        var grains = 0;
+        var full = await Assert.ThrowsAnyAsync<Exception>(async () =>
+        {
+            while (grains < 100)
+            {
+                await GrainsOf(app).GetGrain<IBlobGrain>(grains++).Write(StateBytes);
+            }
+        });
+        Assert.Contains("Granary:QuotaBackendBytes", full.Message, StringComparison.Ordinal);
+        await Stop(app);
+
+        // The lower quota leaves no space even for a membership row.
+        app = await Start($"Granary:QuotaBackendBytes={QuotaBytes / 2}");
+        await Task.WhenAll(Enumerable.Range(0, grains).Select(grain => GrainsOf(app).GetGrain<IBlobGrain>(grain).Clear()));
+
+        await GrainsOf(app).GetGrain<IBlobGrain>(0).Write(StateBytes);
+        await Ship(app, "1");
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task With_the_flag_writers_at_all_members_of_a_cluster_rewrite_a_hundred_times_the_quota()
+    {
+        string[] flags = ["--auto-compaction-mode=adaptive", $"--quota-backend-bytes={QuotaBytes}"];
+        await using var group = await RaftGroup.Start(Product.Granary, 3, Cancellation, flags);
+        var value = new byte[StateBytes];
+        Random.Shared.NextBytes(value);
+
+        await Task.WhenAll(group.Servers.Select(async member =>
+        {
+            await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { member.Address }, CallTimeout = Generous });
+            for (var written = 0; written < 34 * QuotaBytes; written += value.Length)
+            {
+                await client.PutAsync(member.MemberName, value, cancellationToken: Cancellation);
+            }
+
+            Assert.Empty(await client.Administration.ListAlarmsAsync(Cancellation));
+        }));
+    }
+}

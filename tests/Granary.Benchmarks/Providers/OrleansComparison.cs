@@ -1,0 +1,72 @@
+using Granary.Benchmarks.Comparisons;
+using Granary.Benchmarks.Reports;
+using Granary.Orleans;
+using Granary.TestSupport;
+using Orleans.Hosting;
+using StackExchange.Redis;
+
+namespace Granary.Benchmarks.Providers;
+
+/// <summary>Compares Orleans providers for Redis, PostgreSQL and Granary: grain state, reminders and the grain directory.</summary>
+internal sealed class OrleansComparison(CompareOptions options, Report report)
+{
+    private const string StateKeys = "orleans/dev/storage/compared/state/compared/key/";
+
+    /// <summary>Measures, and prints a table for each of Granary's deployments beside each other store.</summary>
+    public async Task Run(CancellationToken cancellationToken)
+    {
+        await using var redis = await RedisServer.Start(cancellationToken);
+        await using var postgres = await PostgresServer.Start(cancellationToken);
+        await postgres.MakeAdoNetTables(cancellationToken);
+        await using var server = await Server.Start(Product.Granary, cancellationToken, LoadedServer.Quota);
+        await using var members = await RaftGroup.Start(Product.Granary, 3, cancellationToken);
+        await using var split = await Server.Start(
+            Product.Granary, cancellationToken, $"--initial-range-splits={StateKeys}000025,{StateKeys}000050,{StateKeys}000075");
+        await using var onRedis = await ComparedSilo.Start("Redis", silo => AddRedis(silo, $"127.0.0.1:{redis.Port}"));
+        await using var onPostgres = await ComparedSilo.Start("PostgreSQL", silo => AddAdoNet(silo, postgres.ConnectionString()));
+        await using var remote = await ComparedSilo.Start("Granary", AddGranary, server);
+        await using var embedded = await ComparedSilo.Start("embedded Granary", AddGranary);
+        await using var onMembers = await ComparedSilo.Start("three members", AddGranary, members.Servers);
+        await using var onRanges = await ComparedSilo.Start("four key ranges", AddGranary, split);
+        OrleansProviders[] others = [new(onRedis), new(onPostgres) { IsBrief = true }];
+        OrleansProviders[] ours = [new(remote), new(embedded), new(onMembers) { IsBrief = true }, new(onRanges) { IsBrief = true }];
+        for (var round = 0; round < options.Rounds; round++)
+        {
+            foreach (var providers in others.Concat(ours))
+            {
+                await providers.MeasureRound(new ClientLoad(options), cancellationToken);
+            }
+        }
+
+        foreach (var other in others)
+        {
+            Array.ForEach(ours, providers => Print(other, providers));
+        }
+    }
+
+    private static void AddRedis(ISiloBuilder silo, string endpoint)
+    {
+        var configuration = ConfigurationOptions.Parse(endpoint);
+        silo.AddRedisGrainStorage(OrleansProviders.Name, storage => storage.ConfigurationOptions = configuration);
+        silo.UseRedisReminderService(reminders => reminders.ConfigurationOptions = configuration);
+        silo.AddRedisGrainDirectory(OrleansProviders.Name, entries => entries.ConfigurationOptions = configuration);
+    }
+
+    private static void AddAdoNet(ISiloBuilder silo, string connection) => silo.AddAdoNetGrainStorage(OrleansProviders.Name, storage =>
+    {
+        storage.Invariant = "Npgsql";
+        storage.ConnectionString = connection;
+    });
+
+    private static void AddGranary(ISiloBuilder silo) =>
+        silo.UseGranary().AddGranaryGrainStorage(OrleansProviders.Name).AddGranaryGrainDirectory(OrleansProviders.Name);
+
+    private void Print(OrleansProviders other, OrleansProviders ours)
+    {
+        var table = report.Table($"Orleans' providers: {ours.Store} beside {other.Store}", other.Store, ours.Store);
+        foreach (var workload in ours.Workloads.Intersect(other.Workloads))
+        {
+            table.Row(workload, "F0", Better.More, other.MedianOf(workload), ours.MedianOf(workload), isPrincipal: true);
+        }
+    }
+}

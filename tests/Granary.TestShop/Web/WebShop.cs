@@ -1,0 +1,70 @@
+using System.Globalization;
+using Granary.Orleans;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Streams;
+
+namespace Granary.TestShop.Web;
+
+/// <summary>The shop as a web application with <c>UseGranary()</c>. The server's flags become its section <c>Granary</c>.</summary>
+public static class WebShop
+{
+    public static async Task<int> Main(string[] args)
+    {
+        if (Environment.GetEnvironmentVariable("SHOP_WEB") is null)
+        {
+            return await Shop.Main(args);
+        }
+
+        var builder = WebApplication.CreateBuilder([.. Shop.SettingsOf(args).Select(static flag => $"--Granary:{flag.Key}={flag.Value}")]);
+        builder.Logging.SetMinimumLevel(LogLevel.Warning);
+        builder.Logging.AddSimpleConsole(static console => console.TimestampFormat = "HH:mm:ss.fff ");
+        builder.UseOrleans(silo =>
+        {
+            silo.UseGranary().AddShopLifetime();
+            silo.Configure<SiloOptions>(options => options.SiloName = builder.Configuration["Granary:name"]!);
+            silo.Configure<ReminderOptions>(static reminders => reminders.MinimumReminderPeriod = CartGrain.ReminderPeriod);
+            if (builder.Configuration.GetValue<bool>("SHOP_WITHOUT_SHIPMENTS"))
+            {
+                silo.WithoutShipments();
+            }
+        });
+
+        await using var app = builder.Build();
+        app.MapPost("/{action}/{cart}/{item?}", Respond);
+        app.Lifetime.ApplicationStarted.Register(static () => Console.WriteLine("The shop is ready to serve client requests."));
+        await app.RunAsync(builder.Configuration["SHOP_URL"]);
+        return Environment.ExitCode;
+    }
+
+    /// <summary>Leaves out the grain that needs an instance with a replica.</summary>
+    public static ISiloBuilder WithoutShipments(this ISiloBuilder silo) =>
+        silo.Configure<GrainTypeOptions>(static grains => grains.Classes.Remove(typeof(ShipmentGrain)));
+
+    private static async Task<IResult> Respond(string action, string cart, string? item, IClusterClient orleans)
+    {
+        try
+        {
+            switch (action)
+            {
+                case "publish":
+                    var parcels = orleans.GetStreamProvider(GranaryQueueStreams.ProviderName).GetStream<int>(ParcelGrain.Namespace, cart);
+                    await parcels.OnNextAsync(int.Parse(item!, CultureInfo.InvariantCulture));
+                    return Results.Ok();
+                case "parcels":
+                    return Results.Ok(await orleans.GetGrain<IParcelGrain>(cart).Count());
+                default:
+                    return Results.Text($"{await ShopEndpoint.Call(action, orleans.GetGrain<ICartGrain>(cart))}");
+            }
+        }
+        catch (Exception exception)
+        {
+            return Results.Text(ShopEndpoint.Describe(exception), statusCode: 500);
+        }
+    }
+}
