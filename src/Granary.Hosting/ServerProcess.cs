@@ -1,4 +1,3 @@
-using Granary.Hosting.Engines;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Witnesses;
@@ -24,8 +23,6 @@ internal static class ServerProcess
     /// <exception cref="ServerFailedException">The server cannot write or is out of memory, or its silo or a service failed.</exception>
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
     {
-        WorkerSpinning.Configure(EngineModules.ByDirectory(options));
-
         // An embedding application gets the same time to stop its services as after any other failure.
         using var outOfMemory = new OutOfMemoryExit(options.LogFormat, configureSilo is null ? TimeSpan.Zero : ExitTimeout);
         if (options.Raft.IsWitness)

@@ -1,5 +1,4 @@
 using Granary.Backup.Targets;
-using Granary.Hosting.Engines;
 using Granary.Platform;
 using Granary.Server;
 using Granary.Settings;
@@ -12,7 +11,6 @@ if (ProcessLimits.Check() is { } shortage)
 }
 
 NativeHeap.Share();
-WorkerSpinning.IsOwnProcess = true;
 PrivateFiles.MakeDefault();
 SystemConsole.UseUnicode();
 AwsHttpClients.IsProcessDefault = true;

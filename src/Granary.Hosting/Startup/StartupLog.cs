@@ -2,7 +2,6 @@ using System.Net;
 using Granary.Api;
 using Granary.Api.Membership;
 using Granary.Hosting.Data;
-using Granary.Hosting.Engines;
 using Granary.Hosting.Listening;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Engines;
@@ -36,7 +35,7 @@ internal static partial class StartupLog
             Log.AllocationBudget(logger, budget);
         }
 
-        if (WorkerSpinning.IsOff)
+        if (AppContext.GetData("System.Threading.ThreadPool.UnfairSemaphoreSpinLimit") is "0")
         {
             Log.NotSpinning(logger);
         }

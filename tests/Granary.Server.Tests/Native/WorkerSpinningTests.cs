@@ -2,25 +2,17 @@ using Granary.TestSupport;
 
 namespace Granary.Server.Tests.Native;
 
-/// <summary>The setting is too late if anything in a start uses the thread pool before the flags have been read.</summary>
+/// <summary>The native compiler must embed the setting.</summary>
 [Trait(Tier.Name, Tier.Native)]
 public sealed class WorkerSpinningTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Theory]
-    [InlineData("raft", true)]
-    [InlineData("embedded", false)]
-    public async Task Only_a_Raft_member_turns_spinning_off(string engine, bool isOff)
+    [Fact]
+    public async Task Idle_workers_do_not_spin()
     {
-        await using var server = TestSupport.Server.NotStarted(Product.Granary, $"--engine={engine}", "--log-level=debug");
-        server.Flags.Add($"--listen-peer-urls={server.PeerAddress}");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--log-level=debug");
 
-        await server.StartAgain(Cancellation);
-
-        await Eventually.Holds("the start is logged", () => Task.FromResult(HasLogged("ready to serve")), Generous, Cancellation);
-        Assert.Equal(isOff, HasLogged("do not spin"));
-
-        bool HasLogged(string text) => server.Log.Contains(text, StringComparison.Ordinal);
+        Assert.Contains("do not spin", server.Log, StringComparison.Ordinal);
     }
 }
