@@ -5,7 +5,7 @@ using OpenTelemetry;
 // The app host supplies the connection string, the Orleans providers and the dashboard's address.
 var builder = WebApplication.CreateBuilder(args);
 builder.AddGranaryClient("store");
-builder.UseOrleans();
+builder.UseOrleans(silo => silo.UseGranary());
 builder.Services.AddOpenTelemetry().WithTracing(tracing => tracing.AddSource("Microsoft.AspNetCore")).UseOtlpExporter();
 
 var app = builder.Build();

@@ -89,7 +89,7 @@ internal sealed class ExampleProject : IDisposable
 
     private static string SdkFor(string package) => package switch
     {
-        "Granary.Aspire" => "Microsoft.NET.Sdk.Web",
+        "Granary.Aspire" or "Granary.Orleans.Server" => "Microsoft.NET.Sdk.Web",
         "Granary.Aspire.Hosting" => $"Aspire.AppHost.Sdk/{VersionOf("Aspire.Hosting")}",
         _ => "Microsoft.NET.Sdk",
     };

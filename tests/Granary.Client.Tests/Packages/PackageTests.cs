@@ -76,7 +76,8 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     }
 
     [Fact]
-    public async Task The_quick_start_prints_what_its_page_shows()
+    [Needs(Need.Etcd)]
+    public async Task The_quick_start_keeps_its_count_across_a_kill()
     {
         var page = new ManualPage("dotnet/quick-start.md");
         Assert.Equal($"dotnet pack Actors.sln -c Release -o {QuickStartFeed}\n", page.CodeUnder("Build the packages"));
@@ -90,13 +91,21 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
                 .Replace(QuickStartFeed, $"'{feed.Folder}' --configfile nuget.config", StringComparison.Ordinal);
             await PackageFeed.Run(folder.FullName, "sh", "-ec", commands);
 
-            var project = Path.Combine(folder.FullName, "Jobs");
-            var steps = ExampleProject.CodeBlocks(page.Text, "csharp").Zip(ExampleProject.CodeBlocks(page.Text, "text")).ToList();
-            Assert.Equal(2, steps.Count);
-            foreach (var (program, output) in steps)
+            var project = Path.Combine(folder.FullName, "Visits");
+            await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), page.CodeUnder("Write a grain"), Cancellation);
+            await PackageFeed.Run(project, "dotnet", "build", "-o", "bin/built");
+            var url = $"http://127.0.0.1:{LoopbackPorts.Take()}";
+            using var http = new HttpClient();
+            foreach (var count in (string[])["1", "2"])
             {
-                await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), program, Cancellation);
-                Assert.Equal(output.Trim(), (await PackageFeed.Run(project, "dotnet", "run")).Trim());
+                await using var app = new RunningExample($"{project}/bin/built/Visits", [$"--urls={url}", $"--contentRoot={project}"]);
+                var store = (await app.AwaitLine("serving client requests on ")).Split(' ')[^1];
+                await app.AwaitLine("Application started");
+                using var response = await http.PostAsync($"{url}/home", content: null, Cancellation);
+                Assert.Equal(count, await response.Content.ReadAsStringAsync(Cancellation));
+                Assert.Contains("<html", await http.GetStringAsync($"{store}/console/", Cancellation), StringComparison.Ordinal);
+                var keys = await PackageFeed.Run(project, EtcdBinaries.Etcdctl, "--endpoints", store, "get", "--prefix", "orleans/");
+                Assert.Contains("page/home", keys, StringComparison.Ordinal);
             }
         }
         finally
@@ -163,7 +172,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         var pages = Directory.GetFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories).Append("README.md");
         var programs = pages.SelectMany(ProgramsIn).Distinct().ToList();
         Assert.NotEmpty(programs);
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Server", "Granary.Testing");
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Server", "Granary.Server", "Granary.Testing");
         foreach (var program in programs)
         {
             project.Write("example.cs", program);

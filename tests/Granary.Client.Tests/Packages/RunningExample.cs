@@ -24,6 +24,14 @@ internal sealed class RunningExample(string program, string[] arguments, params 
         await task;
     }
 
+    public async Task<string> AwaitLine(string words)
+    {
+        await RunUntil(Eventually.Holds(words, () => Task.FromResult(Lines.Any(HasWords)), StartTimeout, Cancellation));
+        return Lines.First(HasWords);
+
+        bool HasWords(string line) => line.Contains(words, StringComparison.Ordinal);
+    }
+
     /// <summary>Sends SIGTERM, after which the program must exit with code 0.</summary>
     public async Task Terminate() => Assert.Equal(0, await _daemon.Stop(Cancellation));
 
