@@ -24,6 +24,7 @@ internal static class LogSizes
             MaxRecordBytes = (int)record,
             SegmentBytes = Math.Max(MinSegmentBytes, (record + SegmentReserveBytes) / SegmentReserveBytes * SegmentReserveBytes),
             FirstSegmentBytes = FirstSegmentBytes,
+            SpareLeadTime = TimeSpan.FromSeconds(20),
             MaxSpareSegments = 2,
         };
     }

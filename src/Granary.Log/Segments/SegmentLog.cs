@@ -32,7 +32,7 @@ public sealed partial class SegmentLog : IRecordLog
         _options = options;
         _directoryLock = directoryLock;
         _spares = spares;
-        _writer = new SegmentWriter(id, options.Directory, files, _segments, spares);
+        _writer = new SegmentWriter(id, options, files, _segments, spares);
         Id = id;
     }
 

@@ -21,6 +21,9 @@ public sealed record SegmentLogOptions
     /// <summary>How many empty segments are kept ready, so that switching to the next segment does not wait for preallocation.</summary>
     public int SpareSegments { get; init; } = 1;
 
+    /// <summary>How long before the current write rate fills a segment the next one is prepared; null for early in each segment.</summary>
+    public TimeSpan? SpareLeadTime { get; init; }
+
     /// <summary>
     /// How many obsolete segments are kept for reuse. If this covers the number recycled at a time, no further segment needs to be
     /// preallocated.

@@ -8,11 +8,10 @@ namespace Granary.Log.Segments;
 /// Every group is flushed before the next one starts. Recovery depends on that: only the last group can be torn, and the existence of a
 /// segment proves that all earlier records were durable. After an exception the state on disk is unknown, and the writer must not be used.
 /// </remarks>
-internal sealed class SegmentWriter(Guid logId, string directory, ILogFiles files, SegmentList segments, SpareSegments spares) : IDisposable
+internal sealed class SegmentWriter(Guid logId, SegmentLogOptions options, ILogFiles files, SegmentList segments, SpareSegments spares)
+    : IDisposable
 {
-    // The next segment is prepared once 1/UsedBeforeNext of the current one is used.
-    private const int UsedBeforeNext = 64;
-
+    private readonly SpareSchedule _schedule = new(options, TimeProvider.System);
     private readonly uint _seed = GroupHeader.Seed(logId);
     private ILogFile? _current;
     private long _currentBytes;
@@ -75,7 +74,7 @@ internal sealed class SegmentWriter(Guid logId, string directory, ILogFiles file
     public void BeginSegment(SpareSegment spare)
     {
         var firstIndex = _lastIndex + 1;
-        var segment = new SegmentFile(SegmentFile.PathOf(directory, firstIndex), firstIndex, spare.File.Length);
+        var segment = new SegmentFile(SegmentFile.PathOf(options.Directory, firstIndex), firstIndex, spare.File.Length);
         var header = new byte[SegmentHeader.Bytes];
         new SegmentHeader(logId, firstIndex, segment.Bytes).Write(header);
         _current?.Dispose();
@@ -85,16 +84,16 @@ internal sealed class SegmentWriter(Guid logId, string directory, ILogFiles file
 
         // This replaces the previous segment if it has no records, which happens when it was too small for this one.
         files.Rename(spare.Path, segment.Path);
-        files.SyncDirectory(directory);
+        files.SyncDirectory(options.Directory);
+        _schedule.BeginSegment();
         _currentBytes = segment.Bytes;
         _tailOffset = SegmentHeader.Bytes;
         segments.Add(segment);
     }
 
-    /// <summary>Requests the next segment once part of the current one is used. Until then, a new log starts quickly and stays small.</summary>
     public void WantSpareIfDue()
     {
-        if (_tailOffset >= _currentBytes / UsedBeforeNext)
+        if (_schedule.IsDue(_tailOffset, _currentBytes))
         {
             spares.Want();
         }
