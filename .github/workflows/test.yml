@@ -38,6 +38,17 @@ jobs:
           init-shell: none
       - run: .ci/run
 
+  audit:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-dotnet@v5
+        with:
+          dotnet-version: 10.0.x
+      - run: dotnet restore Actors.sln -p:NuGetAudit=true -p:NuGetAuditMode=all -warnaserror
+
   portable:
     strategy:
       fail-fast: false

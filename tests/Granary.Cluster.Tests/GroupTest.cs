@@ -152,6 +152,7 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
 
     protected static async Task MakeLeader(MemberGroup group, Server successor)
     {
+        const string Expected = "^etcdserver: (not leader|no leader|request timed out|bad leader transferee)$";
         var request = new MoveLeaderRequest { TargetID = (await StatusOf(successor)).Header.MemberId };
         await Eventually.Holds("the leadership has moved", HasMoved, Generous, Cancellation);
 
@@ -163,7 +164,10 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
                 // A transfer can fail on a busy machine, and is then repeated.
                 var maintenance = new Maintenance.MaintenanceClient(leader.Channel);
                 var options = new CallOptions(deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
-                _ = await Record.ExceptionAsync(async () => await maintenance.MoveLeaderAsync(request, options));
+                if (await Record.ExceptionAsync(async () => await maintenance.MoveLeaderAsync(request, options)) is { } failure)
+                {
+                    Assert.Matches(Expected, Assert.IsType<RpcException>(failure).Status.Detail);
+                }
             }
 
             return leader == successor;

@@ -1,6 +1,6 @@
-# Runs new scenarios of the nemesis every night. A failure names its seed, and the members' logs are uploaded.
+# Runs the full tier, and many new scenarios of the nemesis, every night. A failure names its seed, and the logs are uploaded.
 # This workflow has been checked with actionlint, but has not been run.
-name: Nemesis
+name: Nightly
 
 on:
   schedule:
@@ -11,7 +11,13 @@ permissions:
   contents: read
 
 jobs:
-  scenarios:
+  full:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: all, options: '', scenarios: '' }
+          - { name: nemesis, options: --only Nemesis, scenarios: '150' }
     runs-on: ubuntu-24.04
     container:
       # The scripts install Debian's packages, and the nemesis mounts file systems.
@@ -19,7 +25,7 @@ jobs:
       options: --privileged --init
     timeout-minutes: 180
     env:
-      GRANARY_NEMESIS_SCENARIOS: 150
+      GRANARY_NEMESIS_SCENARIOS: ${{ matrix.scenarios }}
       GRANARY_PROJECT_TIMEOUT: 150m
     steps:
       - uses: actions/checkout@v5
@@ -34,9 +40,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: tests/run --full --only Nemesis
+      - run: tests/run --full ${{ matrix.options }}
       - if: failure()
         uses: actions/upload-artifact@v6
         with:
-          name: nemesis-logs
-          path: artifacts/nemesis
+          name: logs-${{ matrix.name }}
+          path: |
+            artifacts/nemesis
+            artifacts/tests/last
