@@ -12,8 +12,8 @@ if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
 
 var app = builder.Build();
 app.MapHealthChecks("/health");
-app.MapPut("/prices/{product}/{cents:int:min(0)}", (string product, int cents, IGranaryClient store, CancellationToken aborted) =>
-    store.PutAsync(ProductGrain.Prefix + product, $"{cents}", cancellationToken: aborted));
+app.MapPut("/prices/{product}/{cents:int:min(0)}", async (string product, int cents, IGranaryClient store, CancellationToken aborted) =>
+    (await store.PutAsync(ProductGrain.Prefix + product, $"{cents}", cancellationToken: aborted)).Revision);
 app.MapGet("/prices/{product}", (string product, IGrainFactory grains) => grains.GetGrain<IProductGrain>(product).PriceHistory());
 app.MapGet("/carts/{customer}", (string customer, IGrainFactory grains) => grains.GetGrain<ICartGrain>(customer).Products());
 app.MapPost("/carts/{customer}/{product}", async (string customer, string product, IGrainFactory grains, CancellationToken aborted) =>

@@ -53,12 +53,12 @@ internal sealed partial class QueueCleanup(QueueServices services) : IDeliveryOu
     {
         lock (_gate)
         {
-            if (!_streams.ContainsKey(stream))
+            if (!_streams.TryGetValue(stream, out var changes))
             {
-                _streams[stream] = ([], Task.Run(() => WriteAll(stream)));
+                _streams[stream] = changes = ([], Task.Run(() => WriteAll(stream)));
             }
 
-            _streams[stream].Waiting.Enqueue(change);
+            changes.Waiting.Enqueue(change);
         }
     }
 

@@ -108,8 +108,8 @@ public sealed class UseGranaryTests : WebTest
     [Fact]
     public async Task An_application_moves_from_GranaryHost_with_its_state_reminders_and_subscriptions()
     {
-        Dictionary<string, string> flags =
-            new() { ["data-dir"] = Path.Combine(ContentRoot, "old"), ["listen-client-urls"] = StoreUrl, ["advertise-client-urls"] = StoreUrl };
+        Dictionary<string, string> flags = new() { ["data-dir"] = Path.Combine(ContentRoot, "old"), ["log-level"] = "error" };
+        flags["listen-client-urls"] = flags["advertise-client-urls"] = StoreUrl;
         string before;
         await using (var host = await GranaryHost.StartAsync(flags, static silo => silo.AddShop(), Cancellation))
         {
@@ -171,7 +171,7 @@ public sealed class UseGranaryTests : WebTest
     {
         var builder = new TestClusterBuilder(initialSilosCount: 2) { Options = { ConfigureFileLogging = false } };
         await using var cluster = builder.AddSiloBuilderConfigurator<Configurator>().Build();
-        await cluster.DeployAsync();
+        await cluster.DeployAsync(Cancellation);
 
         await Task.WhenAll(Enumerable.Range(0, 20).Select(cart => cluster.Client.GetGrain<ICartGrain>($"{cart}").Add()));
 

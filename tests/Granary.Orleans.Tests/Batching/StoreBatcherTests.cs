@@ -154,7 +154,7 @@ public sealed class StoreBatcherTests(BothServers servers)
         var calling = Task.WhenAll(Enumerable.Range(0, Callers).Select(caller => Increment(new Random(seed + caller))));
         foreach (var due in (int[])[Callers * rounds / 4, Callers * rounds / 2])
         {
-            await Eventually.Holds("the calls proceed", () => Task.FromResult(finished >= due || calling.IsCompleted), Extended, default);
+            await Eventually.Holds("calls proceed", () => Task.FromResult(finished >= due || calling.IsCompleted), Extended, Cancellation);
             await server.Kill(Cancellation);
             await server.StartAgain(Cancellation);
         }

@@ -109,7 +109,7 @@ public sealed class QueueStreamTests(BothServers servers)
         await Eventually.Holds("the gauge is at the limit", () => Task.FromResult(Backlog(cluster) >= Limit), Generous, Cancellation);
         unblocked.SetResult();
         await Eventually.Holds(
-            "the queue accepts items", async () => await Record.ExceptionAsync(() => stream.OnNextAsync(next)) is null, Generous, default);
+            "it accepts items", async () => await Record.ExceptionAsync(() => stream.OnNextAsync(next)) is null, Generous, Cancellation);
         await cluster.AwaitEntries(0);
         Assert.Equal(Enumerable.Range(0, next + 1), cluster.ReceivedBy("blocked"));
         Assert.Equal(0, Backlog(cluster));
