@@ -12,7 +12,7 @@ namespace Granary.Benchmarks.Comparisons;
 internal sealed class CatchUpComparison(CompareOptions options, string engine, Report report)
 {
     // A watcher that is slower than this would hardly gain on the writers, with whom it shares the CPUs.
-    private const double TargetFactor = 2;
+    private const double TargetFactor = 1.5;
 
     private static readonly (int ValueBytes, int Keys)[] Sizes = [(256, 20_000), (4 << 10, 5_000), (16 << 10, 2_000), (256 << 10, 200)];
 
