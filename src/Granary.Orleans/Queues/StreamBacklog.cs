@@ -8,7 +8,7 @@ namespace Granary.Orleans.Queues;
 /// <summary>The undelivered messages of one stream, and a cursor for each subscriber. It runs in the pulling agent's turns.</summary>
 /// <remarks>
 /// The agent reports no delivery, so this class infers it: a cursor moves on without a recorded failure. Disposing of a cursor proves
-/// nothing, because the agent also does that when it stops, and when a stream has had no new message for a while.
+/// nothing, because the agent also does that when it stops.
 /// </remarks>
 internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
 {

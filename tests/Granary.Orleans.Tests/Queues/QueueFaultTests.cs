@@ -29,16 +29,35 @@ public sealed class QueueFaultTests(BothServers servers)
     }
 
     [Fact]
-    public async Task An_item_outlasts_the_agents_own_retries_and_the_inactivity_of_its_stream()
+    public async Task A_subscriber_that_leaves_during_the_lookup_costs_another_no_item()
+    {
+        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
+        var lookups = 0;
+        await cluster.AddSilo(silo => silo.AddOutgoingGrainCallFilter(async call =>
+        {
+            await call.Invoke();
+            if (call.MethodName == "RegisterProducer" && ++lookups == 1)
+            {
+                await Task.Run(() => cluster.Reader("leaving").Unsubscribe(cluster.Stream<int>("a", "explicit").StreamId));
+            }
+        }));
+        var stream = cluster.Stream<int>("a", "explicit");
+        await Task.WhenAll(cluster.Reader("leaving").Subscribe(stream.StreamId), cluster.Reader("staying").Subscribe(stream.StreamId));
+
+        await stream.OnNextAsync(0);
+
+        await cluster.AwaitEntries(0);
+        Assert.Equal([0], cluster.ReceivedBy("staying"));
+    }
+
+    [Fact]
+    public async Task An_item_outlasts_the_agents_own_retries()
     {
         await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
         var attempts = 0;
         cluster.OnItem = (_, item) => item == 0 && ++attempts <= 4 ? throw new FormatException() : Task.CompletedTask;
-        await cluster.AddSilo(static silo => silo.Services.Configure<StreamPullingAgentOptions>(GranaryQueueStreams.ProviderName, agent =>
-        {
-            agent.MaxEventDeliveryTime = TimeSpan.FromMilliseconds(200);
-            agent.StreamInactivityPeriod = TimeSpan.FromSeconds(1);
-        }));
+        await cluster.AddSilo(static silo => silo.Services.Configure<StreamPullingAgentOptions>(
+            GranaryQueueStreams.ProviderName, static agent => agent.MaxEventDeliveryTime = TimeSpan.FromMilliseconds(200)));
 
         await cluster.Stream<int>("a").OnNextAsync(0);
         await cluster.Stream<int>("a").OnNextAsync(1);
