@@ -46,6 +46,7 @@ public sealed class DeploymentTests
         RunSequence(ClusterEngine.Raft, Seeds.Next(), deployment);
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_single_instance_with_UseGranary_loses_nothing_in_a_kill_or_a_stop()
     {
         await using var cluster = _cluster = await ShopCluster.Prepare(ClusterEngine.Raft, ShopDeployment.Alone);

@@ -167,6 +167,7 @@ public sealed class UseGranaryTests : WebTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task The_classic_test_cluster_works_too()
     {
         var builder = new TestClusterBuilder(initialSilosCount: 2) { Options = { ConfigureFileLogging = false } };

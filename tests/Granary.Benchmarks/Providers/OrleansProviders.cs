@@ -46,8 +46,8 @@ internal sealed class OrleansProviders(ComparedSilo silo)
         await Measure("states written/s, one caller", 1, key => Write(key, ClientLoad.Value));
         await Measure("reminders written/s, 100 callers", Callers, key => reminders.UpsertRow(Reminder(key)));
         await Measure("directory entries added and removed/s, 100 callers", Callers, key => Enter(directory, key));
-        await Measure("states of 4 KB written/s, 100 callers", Callers, key => Write(key, LargeValue));
-        await Measure("states of 4 KB read/s, 100 callers", Callers, Read);
+        await Measure("states of 4 KB written/s, 100 callers", Callers, key => Write($"large/{key}", LargeValue));
+        await Measure("states of 4 KB read/s, 100 callers", Callers, key => Read($"large/{key}"));
 
         async Task Measure(string workload, int callers, Func<string, Task> call)
         {

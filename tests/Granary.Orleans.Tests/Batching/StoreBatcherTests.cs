@@ -137,7 +137,7 @@ public sealed class StoreBatcherTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Contended_counters_stay_linearizable_through_cancellations_and_kills(Product product)
     {
         const int Callers = 60;
