@@ -25,7 +25,7 @@ internal sealed class StateChunks(IGranaryClient client, string prefix, int chun
     {
         var (id, bytes) = Parse(reference);
         using var joined = new MemoryStream(bytes);
-        for (var i = 0; joined.Length < bytes && await client.GetAsync($"{PrefixOf(id)}{i:000}", cancellationToken) is { } chunk; i++)
+        for (var i = 0; joined.Length < bytes && await client.GetAsync(KeyOf(id, i), cancellationToken) is { } chunk; i++)
         {
             joined.Write(chunk.Value.Span);
         }
@@ -52,7 +52,7 @@ internal sealed class StateChunks(IGranaryClient client, string prefix, int chun
             await client.PutAsync(_markers + id, $"{lease.Id}", cancellationToken: cancellationToken);
             for (var at = 0; at < value.Length; at += chunkBytes)
             {
-                var chunk = Op.Put($"{PrefixOf(id)}{at / chunkBytes:000}", value.Slice(at, Math.Min(chunkBytes, value.Length - at)));
+                var chunk = Op.Put(KeyOf(id, at / chunkBytes), value.Slice(at, Math.Min(chunkBytes, value.Length - at)));
                 if (!(await WhileUnfinished(id).Then(chunk).CommitAsync(cancellationToken)).HasSucceeded)
                 {
                     throw new LeaseLostException(lease.Id);
@@ -89,6 +89,8 @@ internal sealed class StateChunks(IGranaryClient client, string prefix, int chun
         await WhileUnfinished(id).Then(Op.Delete(_markers + id), Op.Delete(KeyRange.Prefix(PrefixOf(id)))).CommitAsync(cancellationToken);
 
     private Txn WhileUnfinished(string id) => client.Txn().If(When.Exists(_markers + id));
+
+    private string KeyOf(string id, int chunk) => $"{PrefixOf(id)}{chunk:000}";
 
     private string PrefixOf(string id) => $"{prefix}pieces/{id}/";
 }
