@@ -146,9 +146,23 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     }
 
     [Fact]
+    public async Task The_example_of_the_server_without_grains_serves()
+    {
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
+        await using var server = Server.NotStarted(Product.Granary);
+        server.Program = await project.Build();
+        await server.StartAgain(Cancellation);
+        await using var client = new GranaryClient(server.Address);
+        await client.PutAsync("config/color", "blue", cancellationToken: Cancellation);
+        var range = await client.RangeAsync(KeyRange.Prefix("config/"), cancellationToken: Cancellation);
+        Assert.Equal("blue", Assert.Single(range.KeyValues).Value.ToString());
+    }
+
+    [Fact]
     public async Task The_example_of_the_server_runs_its_grain_and_serves_the_example_of_the_Orleans_client()
     {
         using var project = new ExampleProject(feed, "net10.0", "Granary.Server", "Granary.Orleans");
+        project.Write("example.cs", project.CodeBlock("csharp", 1));
         using var orleansClient = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client");
         var (program, clientProgram) = (await project.Build(), await orleansClient.Build());
         var (address, gateway) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"127.0.0.1:{LoopbackPorts.Take()}");
