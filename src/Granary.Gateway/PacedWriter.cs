@@ -6,6 +6,7 @@ namespace Granary.Gateway;
 /// The target of an encoder that writes a message of a stream in chunks, and waits for the client between them. The encoded message never
 /// exists as a whole, so the watchers of a large value share its one copy, however many they are and however slowly they read.
 /// </summary>
+/// <remarks>A cached encoding would only add memory: gRPC sends a value as it is, and base64 costs about as much as a copy.</remarks>
 /// <param name="target">Receives the bytes.</param>
 /// <param name="sendBytes">The number of unsent bytes from which <see cref="SendIfFull"/> sends.</param>
 /// <param name="send">Sends what the target holds, and waits while the client is not reading.</param>

@@ -15,6 +15,7 @@ public sealed record PostgresOptions
     public long SnapshotBytes { get; init; } = EngineDefaults.PostgresSnapshotBytes;
 
     /// <summary>The size of the records after which the next base snapshot of a store is due.</summary>
+    /// <remarks>A snapshot writes the whole store, so the interval grows with it, which bounds the cost per record.</remarks>
     public long SnapshotIntervalBytes(long storeBytes) => Math.Max(SnapshotBytes, storeBytes / 2);
 
     /// <summary>The durability settings of the database that the operator allows to be off.</summary>

@@ -22,6 +22,7 @@ namespace Granary.Grains.KeyRanges;
 [StatelessWorker(-1, removeIdleWorkers: false), Reentrant, GrainDirectory(KeyedGrainDirectory.OfThisSilo)]
 internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyRangeMetrics metrics) : Grain, IKeyRangeReaderGrain
 {
+    // Small, because the first step runs on the thread pool, and a scan can be canceled only between steps.
     private const int EntriesPerStep = 256;
 
     // The memory that a key takes in addition to its bytes.

@@ -21,6 +21,7 @@ namespace Granary.Storage.Replicas;
 /// </remarks>
 public sealed class Replica : IDisposable
 {
+    // Above this, an exact scan replaces the estimate, so that a sampling error does not decide whether the store is full.
     private const double MaxEstimatedShareOfQuota = 0.8;
 
     // Eight standard errors below the estimate, for the largest values.

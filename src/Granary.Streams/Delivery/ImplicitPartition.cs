@@ -14,6 +14,7 @@ namespace Granary.Streams.Delivery;
 /// <remarks>Invariant: every event before the prefix cursor's position is acknowledged, or its grain has a delivery.</remarks>
 internal sealed partial class ImplicitPartition : Partition
 {
+    // Limits the deliveries that await their first response, so that a large commit does not activate all its grains concurrently.
     private const int MaxStarting = 256;
     private const int KeysPerPage = 256;
 

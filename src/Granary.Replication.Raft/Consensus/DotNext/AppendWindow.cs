@@ -8,6 +8,8 @@ namespace Granary.Replication.Raft.Consensus.DotNext;
 internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, MemberProgress progress, RaftOptions options)
 {
     private const int MinRequests = 2;
+
+    // Two round trips of requests at the pipeline's highest rate.
     private const int MaxRequests = 24;
 
     // A request's timeout allows only for its own size, so no request follows more bytes than this on the connection.

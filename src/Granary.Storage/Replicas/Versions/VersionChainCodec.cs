@@ -9,6 +9,7 @@ namespace Granary.Storage.Replicas.Versions;
 /// </summary>
 internal static class VersionChainCodec
 {
+    // One history entry per version would cost a txn of 8 puts a fifth more CPU.
     // A longer chain moves to history. This is about eight versions, so history is written about an eighth as often.
     public const int MaxBytes = 32;
 

@@ -13,6 +13,8 @@ internal sealed class ChangeTables(int maxTableBytes)
     public const int MaxInUse = 8;
 
     private const int MaxSpares = 2;
+
+    // Tables start small and grow as they fill, so that a store with few writes needs little memory.
     private const int FirstTableBytes = 256 << 10;
     private const long GrowthFactor = 4;
 
