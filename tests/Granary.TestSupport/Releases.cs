@@ -22,13 +22,13 @@ public static class Releases
     public static Task<string> Program(string commit, CancellationToken cancellationToken)
     {
         Needs.Use(Need.GitHistory);
-        return Tool.Build("get-release", cancellationToken, commit);
+        return Tool.Build("tools/get-release", cancellationToken, commit);
     }
 
     /// <summary>Returns the test shop on the libraries of a release. The first call builds it.</summary>
     public static Task<string> Shop(string commit, CancellationToken cancellationToken)
     {
         Needs.Use(Need.GitHistory);
-        return Tool.Build("get-release", cancellationToken, commit, "Shop");
+        return Tool.Build("tools/get-release", cancellationToken, commit, "Shop");
     }
 }
