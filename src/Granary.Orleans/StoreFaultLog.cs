@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Platform;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -9,9 +10,7 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
 {
     public const string NoSpace = "etcdserver: mvcc: database space exceeded";
 
-    private const long FullStoreIntervalMilliseconds = 60_000;
-
-    private long _nextFullStoreReport;
+    private readonly MessageThrottle _fullStoreReports = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
     public static StoreFaultLog None { get; } = new(NullLogger<StoreFaultLog>.Instance);
 
@@ -31,9 +30,8 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
         }
         catch (GranaryException exception) when (exception.Message.StartsWith(NoSpace, StringComparison.Ordinal))
         {
-            if (Environment.TickCount64 >= Volatile.Read(ref _nextFullStoreReport))
+            if (_fullStoreReports.TryPass())
             {
-                Volatile.Write(ref _nextFullStoreReport, Environment.TickCount64 + FullStoreIntervalMilliseconds);
                 LogFull(logger, NoSpace);
             }
 

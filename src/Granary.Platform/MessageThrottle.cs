@@ -4,7 +4,10 @@ namespace Granary.Platform;
 /// <param name="time">The clock.</param>
 /// <param name="interval">The length of a period, which starts with its first message.</param>
 /// <param name="messages">The number of messages that pass in a period.</param>
-public sealed class MessageThrottle(TimeProvider time, TimeSpan interval, int messages = 1)
+#if !LINKED_SOURCE
+public
+#endif
+sealed class MessageThrottle(TimeProvider time, TimeSpan interval, int messages = 1)
 {
     private readonly Lock _gate = new();
     private long _periodStart;

@@ -15,4 +15,10 @@ public sealed class GranaryQueueOptions
 
     /// <summary>For how long a failing delivery is retried before its item becomes a dead letter. The default is five minutes.</summary>
     public TimeSpan RetryTime { get; set; } = TimeSpan.FromMinutes(5);
+
+    /// <summary>
+    /// The grain classes with implicit subscriptions that only some silos have, by their names with or without the namespace. While no
+    /// running silo has one of them, all items wait. Without this, Orleans would find no subscriber, and the items would be deleted.
+    /// </summary>
+    public ICollection<string> RequiredSubscribers { get; } = [];
 }

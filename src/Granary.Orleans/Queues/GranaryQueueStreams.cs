@@ -55,7 +55,7 @@ public static class GranaryQueueStreams
     }
 
     private static IQueueAdapterFactory AdapterOf(IServiceProvider services, string name) =>
-        new QueueAdapter(services.GetRequiredKeyedService<QueueServices>(name), services.GetService<ILocalSiloDetails>()?.SiloAddress);
+        new QueueAdapter(services.GetRequiredKeyedService<QueueServices>(name), services);
 
     // Returns false if the provider exists already, and has only been configured.
     private static bool TryAdd(IServiceCollection services, string name, Action<GranaryQueueOptions> configure)

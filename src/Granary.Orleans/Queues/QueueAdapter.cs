@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using Granary.Client;
 using Granary.Orleans.Batching;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Runtime;
 using Orleans.Streams;
@@ -10,7 +11,7 @@ namespace Granary.Orleans.Queues;
 
 /// <summary>Connects Orleans' persistent streams to the writers and readers of a provider's queues.</summary>
 /// <remarks>An Orleans client has no silo, and reads no queue.</remarks>
-internal sealed class QueueAdapter(QueueServices services, SiloAddress? silo)
+internal sealed class QueueAdapter(QueueServices services, IServiceProvider host)
     : IQueueAdapterFactory, IQueueAdapter, IQueueAdapterCache, IStreamFailureHandler
 {
     private readonly HashRingBasedStreamQueueMapper _mapper =
@@ -20,6 +21,7 @@ internal sealed class QueueAdapter(QueueServices services, SiloAddress? silo)
         [.. Enumerable.Range(0, services.Options.QueueCount).Select(queue => new QueueWriter(services, queue))];
 
     private readonly ConcurrentDictionary<QueueId, QueueReceiver> _receivers = new();
+    private readonly Lazy<RequiredSubscribers> _required = new(() => new RequiredSubscribers(services, host));
 
     public string Name => services.Name;
 
@@ -71,7 +73,8 @@ internal sealed class QueueAdapter(QueueServices services, SiloAddress? silo)
     public IQueueCache CreateQueueCache(QueueId queueId)
     {
         var queue = (int)queueId.GetNumericId();
-        var receiver = new QueueReceiver(services, queue, silo, stream => _mapper.GetQueueForStream(stream) == queueId);
+        var silo = host.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+        var receiver = new QueueReceiver(services, queue, silo, _required.Value, stream => _mapper.GetQueueForStream(stream) == queueId);
         _receivers[queueId] = receiver;
         return receiver.Cache;
     }

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Granary.Client;
 using Granary.Orleans.Batching;
+using Granary.Platform;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
@@ -11,7 +12,7 @@ namespace Granary.Orleans.Queues;
 /// A stream's changes are made in order. So a dead letter is stored before its entry is deleted, and a redelivery never skips an entry.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "Finish cancels the source, which ends its timer.")]
-internal sealed partial class QueueCleanup(QueueServices services) : IDeliveryOutcomes
+internal sealed partial class QueueCleanup(QueueServices services, Func<bool> knowsAllSubscribers) : IDeliveryOutcomes
 {
     // A busy stream's deletions share a txn. A crash delivers the entries of this time again.
     private static readonly TimeSpan CollectionTime = TimeSpan.FromMilliseconds(100);
@@ -20,12 +21,24 @@ internal sealed partial class QueueCleanup(QueueServices services) : IDeliveryOu
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _abandoned = new();
     private readonly Dictionary<StreamId, (Queue<Change> Waiting, Task Writing)> _streams = [];
-    private long _nextWarning;
+    private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
-    public void Delete(StreamId stream, Bytes key) => Enqueue(stream, new Change(key, Letter: null));
+    public void Delete(StreamId stream, Bytes key)
+    {
+        if (knowsAllSubscribers())
+        {
+            Enqueue(stream, new Change(key, Letter: null));
+        }
+    }
 
     public void AddDeadLetter(KeyValue entry, QueueMessage message, Guid subscription)
     {
+        // The entry stays in its queue.
+        if (!knowsAllSubscribers())
+        {
+            return;
+        }
+
         var key = services.Keys.DeadLetter(entry, message.SequenceToken.EventIndex, subscription);
         var letter = new StoredEntry(message.StreamId, [message.Stored]) { Subscription = subscription, FailedAt = DateTimeOffset.UtcNow };
         LogDeadLetter(services.Logger, subscription, message.StreamId, services.Options.RetryTime, key);
@@ -77,9 +90,8 @@ internal sealed partial class QueueCleanup(QueueServices services) : IDeliveryOu
             {
                 // The server may allow fewer operations in a txn.
                 maxDeletions = exception is GranaryException { StatusCode: Grpc.Core.StatusCode.InvalidArgument } ? 1 : maxDeletions;
-                if (Environment.TickCount64 >= Volatile.Read(ref _nextWarning))
+                if (_warnings.TryPass())
                 {
-                    Volatile.Write(ref _nextWarning, Environment.TickCount64 + 60_000);
                     LogFailed(services.Logger, stream, exception.Message);
                 }
 

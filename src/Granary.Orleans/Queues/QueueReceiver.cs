@@ -20,15 +20,19 @@ internal sealed partial class QueueReceiver : IQueueAdapterReceiver
     private readonly QueueCleanup _cleanup;
     private readonly SubscriptionEvents _subscriptions;
     private readonly Func<StreamId, bool> _hasStream;
+    private readonly RequiredSubscribers _required;
+    private readonly long? _period;
     private Task _feeding = Task.CompletedTask;
     private Task _arrival = Task.CompletedTask;
 
-    public QueueReceiver(QueueServices services, int queue, SiloAddress? silo, Func<StreamId, bool> hasStream)
+    public QueueReceiver(QueueServices services, int queue, SiloAddress silo, RequiredSubscribers required, Func<StreamId, bool> hasStream)
     {
         _services = services;
         _hasStream = hasStream;
+        _required = required;
+        _period = required.CurrentPeriod();
         _feed = new QueueFeed(services, queue);
-        _cleanup = new QueueCleanup(services);
+        _cleanup = new QueueCleanup(services, KnowsAllSubscribers);
         Cache = new QueueCache(services.Options.RetryTime, _cleanup);
         _subscriptions = new SubscriptionEvents(services.Name, silo, stream => hasStream(stream) ? Cache.BacklogOf(stream) : null);
         services.Metrics.Observe(Cache, services.Name, queue);
@@ -46,6 +50,13 @@ internal sealed partial class QueueReceiver : IQueueAdapterReceiver
 
     public async Task<IList<IBatchContainer>> GetQueueMessagesAsync(int maxCount, CancellationToken cancellationToken)
     {
+        if (!KnowsAllSubscribers())
+        {
+            _required.TryResume();
+            await Task.Delay(ReadTimeout, CancellationToken.None);
+            return [];
+        }
+
         _arrival = _arrival.IsCompleted ? _feed.Entries.WaitToReadAsync(_reading.Token).AsTask() : _arrival;
         await _arrival.WaitAsync(Cache.BacklogBytes > 0 ? ReadTimeout : 20 * ReadTimeout, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
@@ -74,6 +85,8 @@ internal sealed partial class QueueReceiver : IQueueAdapterReceiver
 
     [LoggerMessage(4, LogLevel.Error, "Skipping {Key}, which is not an entry of its queue, and counts toward the backlog. Delete it.")]
     private static partial void LogMalformed(ILogger logger, Exception exception, Bytes key);
+
+    private bool KnowsAllSubscribers() => _period is not null && _required.CurrentPeriod() == _period;
 
     private List<QueueMessage> Decode(KeyValue entry)
     {

@@ -12,13 +12,13 @@ namespace Granary.Orleans.Queues;
 internal sealed class SubscriptionEvents : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>, IDisposable
 {
     private readonly string _provider;
-    private readonly SiloAddress? _silo;
+    private readonly SiloAddress _silo;
     private readonly Func<StreamId, StreamBacklog?> _backlogOf;
     private readonly IDisposable _listeners;
     private IDisposable? _events;
 
     /// <remarks><paramref name="backlogOf"/> returns null for a stream of another queue.</remarks>
-    public SubscriptionEvents(string provider, SiloAddress? silo, Func<StreamId, StreamBacklog?> backlogOf)
+    public SubscriptionEvents(string provider, SiloAddress silo, Func<StreamId, StreamBacklog?> backlogOf)
     {
         _provider = provider;
         _silo = silo;

@@ -1,0 +1,98 @@
+using Granary.Platform;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Metadata;
+using Orleans.Providers;
+using Orleans.Providers.Streams.Common;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Queues;
+
+/// <summary>Keeps a silo from reading its queues while the cluster lacks a class of the option of this name. It is thread-safe.</summary>
+/// <remarks>
+/// Orleans knows only the implicit subscribers of running silos, and a pulling agent caches each stream's subscribers. So an agent that has
+/// run during such an outage must delete no more items, and is restarted when the class returns.
+/// </remarks>
+internal sealed partial class RequiredSubscribers(QueueServices queues, IServiceProvider services)
+{
+    private readonly IClusterManifestProvider _manifests = services.GetRequiredService<IClusterManifestProvider>();
+    private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
+    private readonly Lock _gate = new();
+    private ClusterManifest? _checked;
+    private string[] _missing = [];
+    private long _outages;
+    private Task _restarting = Task.CompletedTask;
+
+    /// <summary>Identifies the period in which every class has been in the cluster without a gap; null while one is missing.</summary>
+    public long? CurrentPeriod()
+    {
+        lock (_gate)
+        {
+            var manifest = _manifests.Current;
+            if (manifest != _checked)
+            {
+                // Versions between two checks go unseen, so only a silo that is in both proves that there was no gap.
+                var remaining = manifest.Silos.Where(silo => _checked?.Silos.ContainsKey(silo.Key) == true);
+                _outages += MissingFrom(remaining).Length > 0 ? 1 : 0;
+                _missing = MissingFrom(manifest.Silos);
+                _checked = manifest;
+            }
+
+            return _missing.Length == 0 ? _outages : null;
+        }
+    }
+
+    /// <summary>Restarts the agents if no class is missing. A receiver of an earlier period calls it in place of each read.</summary>
+    public void TryResume()
+    {
+        lock (_gate)
+        {
+            if (CurrentPeriod() is not null)
+            {
+                _restarting = _restarting.IsCompleted ? Task.Run(RestartAgents) : _restarting;
+            }
+            else if (_warnings.TryPass())
+            {
+                LogMissing(queues.Logger, queues.Name, _missing);
+            }
+        }
+    }
+
+    [LoggerMessage(
+        5,
+        LogLevel.Warning,
+        "The items of '{Provider}' wait, because no silo has {Classes}. Start one, or correct GranaryQueueOptions.RequiredSubscribers.")]
+    private static partial void LogMissing(ILogger logger, string provider, string[] classes);
+
+    [LoggerMessage(6, LogLevel.Warning, "The command {Command} for the queues of '{Provider}' has failed.")]
+    private static partial void LogFailed(ILogger logger, Exception exception, PersistentStreamProviderCommand command, string provider);
+
+    private string[] MissingFrom(IEnumerable<KeyValuePair<SiloAddress, GrainManifest>> silos)
+    {
+        var names = silos.Select(static silo => silo.Value).Append(_manifests.LocalGrainManifest)
+            .SelectMany(static manifest => manifest.Grains.Values)
+            .SelectMany(static grain => grain.Properties)
+            .Where(static property => property.Key is WellKnownGrainTypeProperties.TypeName or WellKnownGrainTypeProperties.FullTypeName)
+            .Select(static property => property.Value);
+        return [.. queues.Options.RequiredSubscribers.Where(name => !names.Contains(name))];
+    }
+
+    // Orleans runs the commands in order, also after the call of one has timed out.
+    private async Task RestartAgents()
+    {
+        await Execute(PersistentStreamProviderCommand.StopAgents);
+        await Execute(PersistentStreamProviderCommand.StartAgents);
+    }
+
+    private async Task Execute(PersistentStreamProviderCommand command)
+    {
+        try
+        {
+            await services.GetRequiredKeyedService<IControllable>(queues.Name).ExecuteCommand((int)command, arg: null);
+        }
+        catch (Exception exception)
+        {
+            LogFailed(queues.Logger, exception, command, queues.Name);
+        }
+    }
+}
