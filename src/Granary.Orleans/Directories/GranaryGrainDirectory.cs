@@ -41,7 +41,9 @@ internal sealed partial class GranaryGrainDirectory(
     public Task Unregister(GrainAddress address) => Unregister(address, CancellationToken.None);
 
     /// <summary>Removes a grain's address, if it is this one.</summary>
-    public Task Unregister(GrainAddress address, CancellationToken cancellationToken) => Remove(address.GrainId, address.Matches, cancellationToken);
+    public Task Unregister(GrainAddress address, CancellationToken cancellationToken) => RetryUntilResponse(
+        () => RemoveOnce(address.GrainId, address.SiloAddress is null ? null : address, address.Matches, cancellationToken),
+        cancellationToken);
 
     public Task<GrainAddress?> Lookup(GrainId grainId) => Lookup(grainId, CancellationToken.None);
 
@@ -115,27 +117,38 @@ internal sealed partial class GranaryGrainDirectory(
         await Parallel.ForEachAsync(client.EnumerateAsync(KeyRange.Prefix(prefix), cancellationToken: cancellationToken), parallel, async (pair, cancellationToken) =>
         {
             var grain = GrainId.Parse(Uri.UnescapeDataString(pair.Key.ToString()[prefix.Length..]), null);
-            await Remove(grain, address => silo.Equals(address.SiloAddress), cancellationToken);
+            await RetryUntilResponse(
+                () => RemoveOnce(grain, expected: null, address => silo.Equals(address.SiloAddress), cancellationToken), cancellationToken);
         });
     }
 
-    private Task<bool> Remove(GrainId grain, Predicate<GrainAddress> isMeant, CancellationToken cancellationToken) => RetryUntilResponse(
-        async () =>
+    // Returns whether it has removed the entry. The first attempt assumes the expected address, if there is one, which saves a read.
+    private async Task<bool> RemoveOnce(
+        GrainId grain, GrainAddress? expected, Predicate<GrainAddress> isMeant, CancellationToken cancellationToken)
+    {
+        var key = Key(grain);
+        if (expected is not null && await TryRemove(expected, Entry.Encode(expected)))
         {
-            var key = Key(grain);
-            while (await _batcher.Get(key, cancellationToken) is { } pair && Entry.Decode(grain, pair.Value) is var there && isMeant(there))
-            {
-                var removal = new StoreWrite(key, ValueBytes: 0, Op.Delete(key), Op.Delete(OfSilo(there)));
-                var removed = await _batcher.Write(removal with { If = [When.ModRevision(key) == pair.ModRevision] }, cancellationToken);
-                if (removed.HasSucceeded)
-                {
-                    break;
-                }
-            }
-
             return true;
-        },
-        cancellationToken);
+        }
+
+        while (await _batcher.Get(key, cancellationToken) is { } stored && Entry.Decode(grain, stored.Value) is var there && isMeant(there))
+        {
+            if (await TryRemove(there, stored.Value))
+            {
+                return true;
+            }
+        }
+
+        return false;
+
+        async Task<bool> TryRemove(GrainAddress address, Bytes value)
+        {
+            var removal = new StoreWrite(key, ValueBytes: 0, Op.Delete(key), Op.Delete(OfSilo(address)));
+            var removed = await _batcher.Write(removal with { If = [When.Value(key) == value] }, cancellationToken);
+            return removed.HasSucceeded;
+        }
+    }
 
     private static async Task<T> RetryUntilResponse<T>(Func<Task<T>> change, CancellationToken cancellationToken)
     {
