@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Granary.Hosting.NamedStores.Routing;
 using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Stores;
 using Granary.Replication.Raft.Wire;
@@ -63,16 +64,14 @@ internal sealed class StoreValidation(ServerOptions member, Replica defaultStore
         }
     }
 
-    private static X509Certificate2Collection CasOf(StoreRow store) =>
-        StoreAuthorities.Load(store.TrustedCas.Select(static der => der.Memory));
-
     // One tenant may give the same CA to several stores. A deleted store counts, because it can return.
     private static string? FindOverlap(ClusterState state, StoreRow store, X509Certificate2Collection authorities)
     {
         var keys = authorities.Select(StoreAuthorities.KeyOf).ToHashSet();
         foreach (var other in state.Stores.Where(other => other.Id != store.Id && other.TrustedCas.Count > 0))
         {
-            X509Certificate2Collection others = [.. CasOf(other).Where(ca => !keys.Contains(StoreAuthorities.KeyOf(ca)))];
+            var parsed = StoreAuthorityCache.Parse(other);
+            X509Certificate2Collection others = [.. parsed.Where(ca => !keys.Contains(StoreAuthorities.KeyOf(ca)))];
             if (StoreAuthorities.FindOverlap(authorities, others, $"the store {other.Name}") is { } overlap)
             {
                 return overlap;
@@ -94,7 +93,7 @@ internal sealed class StoreValidation(ServerOptions member, Replica defaultStore
 
         try
         {
-            var authorities = CasOf(store);
+            var authorities = StoreAuthorityCache.Parse(store);
             StoreAuthorities.Check(authorities);
             var ofServer = member.Tls.TrustedCaFile is { } file ? CertificateFiles.ReadAll(file, "trusted-ca-file") : [];
             var overlap = StoreAuthorities.FindOverlap(authorities, ofServer, StoreAuthorities.ServerFile)

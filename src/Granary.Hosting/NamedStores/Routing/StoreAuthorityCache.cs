@@ -10,6 +10,9 @@ internal sealed class StoreAuthorityCache
 {
     private readonly ConcurrentDictionary<ulong, Entry> _byStore = new();
 
+    public static X509Certificate2Collection Parse(StoreRow store) =>
+        StoreAuthorities.Load(store.TrustedCas.Select(static der => der.Memory));
+
     /// <summary>Returns null if the store has none.</summary>
     public X509Certificate2Collection? Of(StoreRow store) => EntryOf(store)?.Parsed;
 
@@ -32,7 +35,7 @@ internal sealed class StoreAuthorityCache
 
         if (!_byStore.TryGetValue(store.Id, out var cached) || !cached.Row.TrustedCas.Equals(store.TrustedCas))
         {
-            var parsed = StoreAuthorities.Load(store.TrustedCas.Select(static der => der.Memory));
+            var parsed = Parse(store);
             cached = new Entry(store, parsed, [.. parsed.Select(StoreAuthorities.KeyOf)]);
             _byStore[store.Id] = cached;
         }
