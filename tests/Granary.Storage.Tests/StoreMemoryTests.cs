@@ -24,7 +24,7 @@ public sealed class StoreMemoryTests : IDisposable
     {
         var time = new FakeTimeProvider();
         var store = Open(Mebibyte);
-        var buffer = new WriteBufferStore(store, 4 * Mebibyte);
+        var buffer = new WriteBufferStore(store, 4 * Mebibyte, time);
         using var replica = new Replica(buffer);
         replica.Sizes.Scan(Cancellation);
         using var upkeep = new MemoryUpkeep(replica, buffer, store, maxExtraBytes: 0, time);
@@ -46,6 +46,44 @@ public sealed class StoreMemoryTests : IDisposable
         {
             time.Advance(TimeSpan.FromSeconds(1));
             return IsSmall();
+        }
+    }
+
+    [Fact]
+    public void Slow_writes_after_a_burst_shrink_the_tables()
+    {
+        var time = new FakeTimeProvider();
+        using var buffer = new WriteBufferStore(Open(Mebibyte), 4 * Mebibyte, time);
+        Write(buffer, 4000, 1000);
+        Assert.Equal(4 * Mebibyte, buffer.TableBytes);
+
+        for (var second = 0; second < 100; second++)
+        {
+            time.Advance(TimeSpan.FromSeconds(1));
+            Write(buffer, 100, 1000);
+        }
+
+        Assert.Equal(Mebibyte / 4, buffer.TableBytes);
+    }
+
+    [Fact]
+    public void Only_a_quiet_store_releases_its_memtables_under_writes()
+    {
+        using var store = Open(Mebibyte);
+        Assert.False(IsDueAfter(values: 10));
+        Assert.False(IsDueAfter(values: 90));
+        Assert.True(IsDueAfter(values: 1));
+        Assert.False(store.IsReleaseDue(liveBytes: 100 * Mebibyte));
+
+        store.ReleaseMemory(liveBytes: Mebibyte);
+
+        Assert.False(IsDueAfter(values: 1));
+
+        bool IsDueAfter(int values)
+        {
+            Write(store, values, 100_000);
+            store.FitMemory(liveBytes: Mebibyte, maxExtraBytes: 0);
+            return store.IsReleaseDue(liveBytes: Mebibyte);
         }
     }
 

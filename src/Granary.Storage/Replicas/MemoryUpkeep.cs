@@ -89,7 +89,17 @@ public sealed class MemoryUpkeep : IDisposable
         }
     }
 
-    private bool Fit() => _store.FitMemory(_replica.Sizes.LiveBytes, _maxExtraBytes);
+    private bool Fit()
+    {
+        var liveBytes = _replica.Sizes.LiveBytes;
+        var needsWarming = _store.FitMemory(liveBytes, _maxExtraBytes);
+        if (_store.IsReleaseDue(liveBytes))
+        {
+            _store.ReleaseMemory(liveBytes);
+        }
+
+        return needsWarming;
+    }
 
     private void Release()
     {

@@ -70,10 +70,11 @@ public sealed class WriteBufferStore : IStore
     /// The capacity to which the tables grow, in bytes of keys and values. A batch that is larger than a table is written directly to
     /// RocksDB. So is a batch with a range deletion, and every batch while snapshots hold all tables.
     /// </param>
-    public WriteBufferStore(RocksStore store, int tableBytes)
+    /// <param name="time">Measures the write rate.</param>
+    public WriteBufferStore(RocksStore store, int tableBytes, TimeProvider? time = null)
     {
         _store = store;
-        _tables = new ChangeTables(tableBytes);
+        _tables = new ChangeTables(tableBytes, time ?? TimeProvider.System);
         _onSort = OnSort;
         _below = Share(store.Snapshot());
         _table = _tables.Take();
@@ -143,7 +144,7 @@ public sealed class WriteBufferStore : IStore
         {
             if (!changes.HasRanges)
             {
-                _tables.Grow();
+                _tables.OnFull();
             }
 
             StartTable();
