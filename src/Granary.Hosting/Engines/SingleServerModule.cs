@@ -1,13 +1,18 @@
 using Granary.Api.Membership;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
+using Granary.Streams;
 
 namespace Granary.Hosting.Engines;
 
 /// <summary>What the engines without other members share.</summary>
 internal abstract class SingleServerModule(ServerContext server, PeerNetwork network) : EngineModule(server, network)
 {
-    public override void AddStoreServices(IServiceCollection services) => services.AddSingleton<IMembers, StandaloneMember>();
+    public override void AddStoreServices(IServiceCollection services)
+    {
+        services.AddSingleton<IMembers, StandaloneMember>();
+        services.AddSingleton(new GrainDemand(Task.CompletedTask, IsUnlikely: !Server.FailsOverGrains));
+    }
 
     public override Task AddSiloMembership(IServiceCollection services, CancellationToken cancellationToken)
     {

@@ -103,8 +103,8 @@ public static class GranaryStreamsExtensions
     private static CommitQueueAdapter CreateQueueAdapter(IServiceProvider services, string name)
     {
         var stream = CommitStream.Of(services.GetRequiredService<ILocalSiloDetails>().SiloAddress);
-        var grainsMaySubscribe = services.GetService<GrainDemand>()?.Begun ?? Task.CompletedTask;
-        return new CommitQueueAdapter(name, services.GetRequiredService<Replica>(), stream, grainsMaySubscribe);
+        var demand = services.GetService<GrainDemand>() ?? new GrainDemand(Task.CompletedTask);
+        return new CommitQueueAdapter(name, services.GetRequiredService<Replica>(), stream, demand);
     }
 
     private static void AddSiloStream(ISiloBuilder silo) => silo.AddPersistentStreams(

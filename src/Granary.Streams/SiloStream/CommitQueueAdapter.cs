@@ -11,8 +11,9 @@ namespace Granary.Streams.SiloStream;
 /// <param name="name">The name of the provider.</param>
 /// <param name="replica">The replica whose commits are streamed.</param>
 /// <param name="stream">The only stream of the queue.</param>
-/// <param name="begun">Nothing is read until this task completes.</param>
-internal sealed class CommitQueueAdapter(string name, Replica replica, StreamId stream, Task begun) : IQueueAdapterFactory, IQueueAdapter, IStreamQueueMapper
+/// <param name="demand">Determines when the queue is read.</param>
+internal sealed class CommitQueueAdapter(string name, Replica replica, StreamId stream, GrainDemand demand)
+    : IQueueAdapterFactory, IQueueAdapter, IStreamQueueMapper
 {
     private static readonly QueueId Queue = QueueId.GetQueueId("commits", 0, 0);
 
@@ -33,7 +34,7 @@ internal sealed class CommitQueueAdapter(string name, Replica replica, StreamId 
     public Task<IStreamFailureHandler> GetDeliveryFailureHandler(QueueId queueId) =>
         Task.FromResult<IStreamFailureHandler>(new NoOpStreamDeliveryFailureHandler());
 
-    public IQueueAdapterReceiver CreateReceiver(QueueId queueId) => new CommitReceiver(replica, _cache, stream, begun);
+    public IQueueAdapterReceiver CreateReceiver(QueueId queueId) => new CommitReceiver(replica, _cache, stream, demand);
 
     public Task QueueMessageBatchAsync<T>(
         StreamId streamId, IEnumerable<T> events, StreamSequenceToken? token, Dictionary<string, object>? requestContext) =>

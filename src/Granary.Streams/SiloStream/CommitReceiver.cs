@@ -7,10 +7,14 @@ namespace Granary.Streams.SiloStream;
 /// <summary>
 /// Notifies the pulling agent of new commits. It waits for them inside the read, so delivery needs no polling and no timer.
 /// </summary>
-internal sealed class CommitReceiver(Replica replica, CommitCache cache, StreamId streamId, Task begun) : IQueueAdapterReceiver, IDisposable
+internal sealed class CommitReceiver(Replica replica, CommitCache cache, StreamId streamId, GrainDemand demand)
+    : IQueueAdapterReceiver, IDisposable
 {
     // Without subscribers the agent is notified at most this often. It discovers new subscribers when it is notified.
     private static readonly TimeSpan UnfollowedInterval = TimeSpan.FromMilliseconds(25);
+
+    // Each notification wakes two threads, which is a noticeable part of a quiet store's CPU time.
+    private static readonly TimeSpan UnlikelyInterval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _shutdown = new();
 
@@ -26,10 +30,10 @@ internal sealed class CommitReceiver(Replica replica, CommitCache cache, StreamI
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _shutdown.Token);
         try
         {
-            await begun.WaitAsync(either.Token);
+            await demand.Begun.WaitAsync(either.Token);
             if (!cache.IsFollowed)
             {
-                await Task.Delay(UnfollowedInterval, either.Token);
+                await Task.Delay(demand.IsUnlikely && _last > 0 ? UnlikelyInterval : UnfollowedInterval, either.Token);
             }
 
             await replica.Feed.WaitBeyond(_last, either.Token);
