@@ -120,12 +120,18 @@ internal static class CompareCommand
     public static Command CreateApiServer()
     {
         var rounds = RoundsOption();
+        var members = MembersOption();
+        var seconds = new Option<uint>("--seconds") { Description = "The time for each store in a round.", DefaultValueFactory = _ => 30 };
         return MeasuringCommand.Create(
             "apiserver",
             "Compare Granary with etcd as the store of a real kube-apiserver.",
-            [rounds],
+            [rounds, members, seconds],
             (parsed, quick, report, token) =>
-                new ApiServerComparison(Options(quick, parsed.GetValue(rounds)).Rounds, TimeSpan.FromSeconds(30), report).Run(token));
+            {
+                var count = Options(quick, parsed.GetValue(rounds)).Rounds;
+                var duration = TimeSpan.FromSeconds(Math.Max(1, parsed.GetValue(seconds)));
+                return new ApiServerComparison(count, duration, parsed.GetValue(members), report).Run(token);
+            });
     }
 
     public static Command CreateSnapshot()
@@ -243,8 +249,7 @@ internal static class CompareCommand
             Description = "The number of values of 4 KB. [default: 500000 for pages and 5000000 for operations, or 250000 with --quick]",
         };
         var only = PartOption("pages", "operations");
-        var members = new Option<int>("--members") { Description = "The number of members.", DefaultValueFactory = _ => 1 };
-        members.AcceptOnlyFromAmong("1", "3");
+        var members = MembersOption();
         var limit = new Option<int>("--limit") { Description = "Run each member in a control group of this many MiB. It needs root." };
         return MeasuringCommand.Create(
             "large",
@@ -341,6 +346,9 @@ internal static class CompareCommand
 
     private static Option<string?> PartOption(params string[] parts) =>
         new Option<string?>("--only") { Description = "Run only this part." }.AcceptOnlyFromAmong(parts);
+
+    private static Option<int> MembersOption() =>
+        new Option<int>("--members") { Description = "The number of members.", DefaultValueFactory = _ => 1 }.AcceptOnlyFromAmong("1", "3");
 
     private static Option<int?> RoundsOption() =>
         new("--rounds") { Description = "The number of rounds; results are their medians. [default: 5, or 1 with --quick]" };

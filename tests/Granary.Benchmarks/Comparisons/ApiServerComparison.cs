@@ -7,7 +7,7 @@ using Granary.TestSupport;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>Runs a real kube-apiserver on each store, over mutual TLS, and updates pods and node leases at a fixed rate.</summary>
-internal sealed class ApiServerComparison(int rounds, TimeSpan duration, Report report)
+internal sealed class ApiServerComparison(int rounds, TimeSpan duration, int members, Report report)
 {
     private const int Pods = 1000;
     private const int Nodes = 500;
@@ -25,14 +25,17 @@ internal sealed class ApiServerComparison(int rounds, TimeSpan duration, Report 
 
     public async Task Run(CancellationToken cancellationToken)
     {
-        var title = $"kube-apiserver, {UpdatesPerSecond} updates per second";
+        var title = $"kube-apiserver, {UpdatesPerSecond} updates per second for {duration.TotalSeconds} s, members: {members}";
         var results = await Rounds<Result>.Run(rounds, title, product => Measure(product, cancellationToken));
         var table = report.Table(title);
         results.Row(table, "store's CPU, % of a core", "F1", Better.Less, static result => result.CpuPercent, isPrincipal: true);
         results.Row(table, "store's anonymous memory, MB", "F0", Better.Less, static result => result.AnonymousMegabytes);
+        results.Row(table, "store's highest RSS, MB", "F0", Better.Less, static result => result.RssMegabytes);
         results.Row(table, "disk writes, MB/s", "F2", Better.Less, static result => result.WrittenMegabytesPerSecond);
         results.Row(table, "API's p50, ms", "F1", Better.Less, static result => result.Latency.P50);
         results.Row(table, "API's p99, ms", "F1", Better.Less, static result => result.Latency.P99, isPrincipal: true);
+        var (other, ours) = results.Other.Zip(results.Ours).MaxBy(static round => round.Second.Latency.P99 / round.First.Latency.P99);
+        table.Row("— in the round with the highest ratio", "F1", Better.Less, other.Latency.P99, ours.Latency.P99);
     }
 
     private static async Task Create(HttpClient api, CancellationToken cancellationToken)
@@ -73,14 +76,31 @@ internal sealed class ApiServerComparison(int rounds, TimeSpan duration, Report 
 
     private async Task<Result> Measure(Product product, CancellationToken cancellationToken)
     {
-        await using var store = Server.NotStarted(product);
-        var tls = MutualTls.AddTo(store, separatesHttp: true);
-        await store.StartAgain(cancellationToken);
-        var (certificate, key) = tls.Credentials.Client!.Value;
+        if (members == 1)
+        {
+            await using var server = Server.NotStarted(product);
+            return await Measure([server], cancellationToken);
+        }
+
+        await using var group = new RaftGroup(product);
+        return await Measure(group.Prepare(members), cancellationToken);
+    }
+
+    // The figures are totals of all members.
+    private async Task<Result> Measure(IReadOnlyList<Server> store, CancellationToken cancellationToken)
+    {
+        var authority = new Authority(store[0].Home, "authority");
+        var ports = store.Select(server => MutualTls.AddTo(server, separatesHttp: true, authority)).ToList();
+        await Task.WhenAll(store.Select(server => server.StartAgain(cancellationToken)));
+        var (certificate, key) = ports[0].Credentials.Client!.Value;
+        var endpoints = ports.Select(static port => port.Endpoint.GetLeftPart(UriPartial.Authority));
         string[] flags =
         [
-            $"--etcd-servers={tls.Endpoint.GetLeftPart(UriPartial.Authority)}", $"--etcd-cafile={tls.Credentials.AuthorityFile}",
+            $"--etcd-servers={string.Join(',', endpoints)}", $"--etcd-cafile={authority.CertificateFile}",
             $"--etcd-certfile={certificate}", $"--etcd-keyfile={key}",
+
+            // Each compaction removes the history before the previous one, so the default of five minutes removes none in ten.
+            "--etcd-compaction-interval=2m",
 
             // No controller creates the pods' service account.
             "--disable-admission-plugins=ServiceAccount",
@@ -89,16 +109,20 @@ internal sealed class ApiServerComparison(int rounds, TimeSpan duration, Report 
         await Create(kubernetes.Http, cancellationToken);
 
         var written = await ServerDisk.MachineWrittenMegabytes(cancellationToken);
-        var cpu = ProcessSample.Of(store.ProcessId).Cpu;
+        var cpu = CpuSeconds();
         var api = kubernetes.Http;
         var latency = await OpenLoop.Run(
             UpdatesPerSecond, elapsed => elapsed < duration, number => Update(api, number, cancellationToken), cancellationToken);
         return new Result(
-            100 * (ProcessSample.Of(store.ProcessId).Cpu - cpu) / duration,
-            ProcessSample.AnonymousMegabytes(store.ProcessId),
+            100 * (CpuSeconds() - cpu) / duration.TotalSeconds,
+            store.Sum(static server => ProcessSample.AnonymousMegabytes(server.ProcessId)),
+            store.Sum(static server => ProcessSample.PeakRssMegabytes(server.ProcessId)),
             (await ServerDisk.MachineWrittenMegabytes(cancellationToken) - written) / duration.TotalSeconds,
             latency);
+
+        double CpuSeconds() => store.Sum(static server => ProcessSample.Of(server.ProcessId).Cpu.TotalSeconds);
     }
 
-    private sealed record Result(double CpuPercent, double AnonymousMegabytes, double WrittenMegabytesPerSecond, Percentiles Latency);
+    private sealed record Result(
+        double CpuPercent, double AnonymousMegabytes, double RssMegabytes, double WrittenMegabytesPerSecond, Percentiles Latency);
 }

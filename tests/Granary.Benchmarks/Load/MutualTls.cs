@@ -8,9 +8,10 @@ internal sealed record MutualTls(Uri Endpoint, Credentials Credentials)
     /// <summary>Adds the port to a server that has not started.</summary>
     /// <param name="server">The server.</param>
     /// <param name="separatesHttp">Whether etcd serves HTTP on another port, and so gRPC without Go's HTTP server.</param>
-    public static MutualTls AddTo(Server server, bool separatesHttp)
+    /// <param name="authority">The CA of a cluster's members. A single server gets its own.</param>
+    public static MutualTls AddTo(Server server, bool separatesHttp, Authority? authority = null)
     {
-        var authority = new Authority(server.Home, "authority");
+        authority ??= new Authority(server.Home, "authority");
         var (certificate, key) = authority.Issue("server");
         var url = $"https://127.0.0.1:{LoopbackPorts.Take()}";
         server.Flags.Add($"--listen-client-urls={server.Address},{url}");

@@ -1,6 +1,5 @@
 using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Reports;
-using Granary.Orleans;
 using Granary.TestSupport;
 using Orleans.Hosting;
 using StackExchange.Redis;
@@ -24,17 +23,19 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
             Product.Granary, cancellationToken, $"--initial-range-splits={StateKeys}000025,{StateKeys}000050,{StateKeys}000075");
         await using var onRedis = await ComparedSilo.Start("Redis", silo => AddRedis(silo, $"127.0.0.1:{redis.Port}"));
         await using var onPostgres = await ComparedSilo.Start("PostgreSQL", silo => AddAdoNet(silo, postgres.ConnectionString()));
-        await using var remote = await ComparedSilo.Start("Granary", AddGranary, server);
-        await using var embedded = await ComparedSilo.Start("embedded Granary", AddGranary);
-        await using var onMembers = await ComparedSilo.Start("three members", AddGranary, members.Servers);
-        await using var onRanges = await ComparedSilo.Start("four key ranges", AddGranary, split);
+        await using var remote = await ComparedSilo.Start("Granary", OrleansProviders.AddGranary, server);
+        await using var embedded = await ComparedSilo.Start("embedded Granary", OrleansProviders.AddGranary);
+        await using var onMembers = await ComparedSilo.Start("three members", OrleansProviders.AddGranary, members.Servers);
+        await using var onRanges = await ComparedSilo.Start("four key ranges", OrleansProviders.AddGranary, split);
         OrleansProviders[] others = [new(onRedis), new(onPostgres) { IsBrief = true }];
         OrleansProviders[] ours = [new(remote), new(embedded), new(onMembers) { IsBrief = true }, new(onRanges) { IsBrief = true }];
-        for (var round = 0; round < options.Rounds; round++)
+
+        // The stores take turns within a workload, so that a change in the machine's speed affects all of them.
+        foreach (var workload in OrleansProviders.AllWorkloads.SelectMany(workload => Enumerable.Repeat(workload, options.Rounds)))
         {
             foreach (var providers in others.Concat(ours))
             {
-                await providers.MeasureRound(new ClientLoad(options), cancellationToken);
+                await providers.Measure(workload, new ClientLoad(options), cancellationToken);
             }
         }
 
@@ -57,9 +58,6 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         storage.Invariant = "Npgsql";
         storage.ConnectionString = connection;
     });
-
-    private static void AddGranary(ISiloBuilder silo) =>
-        silo.UseGranary().AddGranaryGrainStorage(OrleansProviders.Name).AddGranaryGrainDirectory(OrleansProviders.Name);
 
     private void Print(OrleansProviders other, OrleansProviders ours)
     {

@@ -1,8 +1,10 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Granary.Benchmarks.Comparisons;
+using Granary.Orleans;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.GrainDirectory;
+using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Storage;
 
@@ -18,10 +20,24 @@ internal sealed class OrleansProviders(ComparedSilo silo)
     // It has 4 KB as JSON.
     private static readonly byte[] LargeValue = RandomNumberGenerator.GetBytes(3000);
 
+    // A workload that reads follows the one that writes its keys.
+    private static readonly (string Title, int Callers, Func<OrleansProviders, string, Task> Call)[] All =
+    [
+        ("states written/s, 100 callers", Callers, static (providers, key) => providers.Write(key, ClientLoad.Value)),
+        ("states read/s, 100 callers", Callers, static (providers, key) => providers.Read(key)),
+        ("states written/s, one caller", 1, static (providers, key) => providers.Write(key, ClientLoad.Value)),
+        ("reminders written/s, 100 callers", Callers, static (providers, key) => providers.Reminders.UpsertRow(Reminder(key))),
+        ("directory entries added and removed/s, 100 callers", Callers, static (providers, key) => providers.Enter(key)),
+        ("states of 4 KB written/s, 100 callers", Callers, static (providers, key) => providers.Write($"large/{key}", LargeValue)),
+        ("states of 4 KB read/s, 100 callers", Callers, static (providers, key) => providers.Read($"large/{key}")),
+    ];
+
     private readonly IGrainStorage _storage = silo.Services.GetRequiredKeyedService<IGrainStorage>(Name);
     private readonly SiloAddress _address = silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
     private readonly ConcurrentDictionary<string, GrainState<ComparedState>> _states = new();
     private readonly List<(string Workload, double Rate)> _results = [];
+
+    public static IEnumerable<string> AllWorkloads => All.Select(static workload => workload.Title);
 
     public string Store => silo.Name;
 
@@ -30,31 +46,27 @@ internal sealed class OrleansProviders(ComparedSilo silo)
 
     public IEnumerable<string> Workloads => _results.Select(static result => result.Workload);
 
+    private IReminderTable Reminders => field ??= silo.Services.GetRequiredService<IReminderTable>();
+
+    private IGrainDirectory Directory => field ??= silo.Services.GetRequiredKeyedService<IGrainDirectory>(Name);
+
+    public static void AddGranary(ISiloBuilder silo) => silo.UseGranary().AddGranaryGrainStorage(Name).AddGranaryGrainDirectory(Name);
+
     public double MedianOf(string workload) => Median.Of(_results.FindAll(one => one.Workload == workload), static one => one.Rate);
 
-    public async Task MeasureRound(ClientLoad load, CancellationToken cancellationToken)
+    /// <summary>Measures one round of a workload, unless this store leaves it out.</summary>
+    public async Task Measure(string workload, ClientLoad load, CancellationToken cancellationToken)
     {
-        await Measure("states written/s, 100 callers", Callers, key => Write(key, ClientLoad.Value));
-        await Measure("states read/s, 100 callers", Callers, Read);
-        if (IsBrief)
+        var index = Array.FindIndex(All, one => one.Title == workload);
+        if (IsBrief && index >= 2)
         {
             return;
         }
 
-        var reminders = silo.Services.GetRequiredService<IReminderTable>();
-        var directory = silo.Services.GetRequiredKeyedService<IGrainDirectory>(Name);
-        await Measure("states written/s, one caller", 1, key => Write(key, ClientLoad.Value));
-        await Measure("reminders written/s, 100 callers", Callers, key => reminders.UpsertRow(Reminder(key)));
-        await Measure("directory entries added and removed/s, 100 callers", Callers, key => Enter(directory, key));
-        await Measure("states of 4 KB written/s, 100 callers", Callers, key => Write($"large/{key}", LargeValue));
-        await Measure("states of 4 KB read/s, 100 callers", Callers, key => Read($"large/{key}"));
-
-        async Task Measure(string workload, int callers, Func<string, Task> call)
-        {
-            var rate = await load.Measure(callers, call, cancellationToken);
-            _results.Add((workload, rate.PerSecond));
-            await Console.Error.WriteLineAsync($"{Store}: {rate.PerSecond:F0} {workload}; {rate.Bytes:F0} bytes allocated for each");
-        }
+        var (_, callers, call) = All[index];
+        var rate = await load.Measure(callers, key => call(this, key), cancellationToken);
+        _results.Add((workload, rate.PerSecond));
+        await Console.Error.WriteLineAsync($"{Store}: {rate.PerSecond:F0} {workload}; {rate.Bytes:F0} bytes allocated for each");
     }
 
     private static GrainId Grain(string key) => GrainId.Create("compared", key);
@@ -77,11 +89,11 @@ internal sealed class OrleansProviders(ComparedSilo silo)
 
     private Task Read(string key) => _storage.ReadStateAsync("state", Grain(key), new GrainState<ComparedState>());
 
-    private async Task Enter(IGrainDirectory directory, string key)
+    private async Task Enter(string key)
     {
         GrainAddress address =
             new() { GrainId = Grain(key), SiloAddress = _address, ActivationId = ActivationId.NewId(), MembershipVersion = new(1) };
-        await directory.Register(address);
-        await directory.Unregister(address);
+        await Directory.Register(address);
+        await Directory.Unregister(address);
     }
 }

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Load;
+using Granary.Benchmarks.Providers;
 using Granary.Protos;
 using Granary.TestSupport;
 using Grpc.Core;
@@ -27,6 +28,7 @@ internal static class TrainingRun
     {
         var profiles = await TrainSingleServer(cancellationToken);
         profiles.AddRange(await TrainLargeValues(cancellationToken));
+        profiles.AddRange(await TrainProviders(cancellationToken));
         profiles.AddRange(await TrainCluster(cancellationToken));
         return [.. profiles.GroupBy(static profile => (profile.Name, profile.CodeBytes)).Select(MethodProfile.Merge)];
     }
@@ -78,6 +80,24 @@ internal static class TrainingRun
         await Load("objects, TLS", load with { Endpoints = [new Uri(ports.Secure)], Credentials = ports.Trust }, cancellationToken);
         var last = await CatchUpComparison.Revision(connection, cancellationToken);
         await CatchUpComparison.Watch(connection, first, last, cancellationToken);
+        return await InstrumentedServer.Stop(server, cancellationToken);
+    }
+
+    // Only the Orleans providers send nested txns.
+    private static async Task<List<MethodProfile>> TrainProviders(CancellationToken cancellationToken)
+    {
+        await using var server = InstrumentedServer.Create([]);
+        await server.StartAgain(cancellationToken);
+        await using (var silo = await ComparedSilo.Start("train", OrleansProviders.AddGranary, server))
+        {
+            var providers = new OrleansProviders(silo);
+            var load = new ClientLoad(new CompareOptions { Rounds = 1, Warmup = TimeSpan.Zero, Duration = EachLoad, RestartKeys = 0 });
+            foreach (var workload in OrleansProviders.AllWorkloads)
+            {
+                await providers.Measure(workload, load, cancellationToken);
+            }
+        }
+
         return await InstrumentedServer.Stop(server, cancellationToken);
     }
 

@@ -22,13 +22,20 @@ internal static class ReplacedVersions
             using var view = replica.View();
             Preload(view, put);
         }
-        else if (request is TxnRequest { Success: var ops })
+        else if (request is TxnRequest txn)
         {
             using var view = replica.View();
-            for (var i = 0; i < ops.Count; i++)
-            {
-                Preload(view, ops[i].RequestPut);
-            }
+            Preload(view, txn);
+        }
+    }
+
+    // The Orleans providers send their writes as nested txns.
+    private static void Preload(ReplicaView view, TxnRequest? txn)
+    {
+        for (var i = 0; i < txn?.Success.Count; i++)
+        {
+            Preload(view, txn.Success[i].RequestPut);
+            Preload(view, txn.Success[i].RequestTxn);
         }
     }
 
