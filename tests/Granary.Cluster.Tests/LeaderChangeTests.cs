@@ -4,7 +4,6 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>No call at a member that stays up fails because the leader changes, and each write takes effect once.</summary>
-[Trait(Tier.Name, Tier.Full)]
 public sealed class LeaderChangeTests : GroupTest
 {
     private static CallOptions Call => new(deadline: DateTime.UtcNow + Generous, cancellationToken: Cancellation);
@@ -13,6 +12,7 @@ public sealed class LeaderChangeTests : GroupTest
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
     [Needs(Need.Etcd)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Calls_succeed_while_the_leader_is_moved_stopped_killed_or_paused(ClusterEngine engine)
     {
         var group = await StartThree(engine);
@@ -36,6 +36,7 @@ public sealed class LeaderChangeTests : GroupTest
     [Theory]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Calls_succeed_while_the_connections_between_members_are_reset(ClusterEngine engine)
     {
         var group = await StartThree(engine, hasWires: true, "--election-timeout=5000");
@@ -53,6 +54,7 @@ public sealed class LeaderChangeTests : GroupTest
     [Theory]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_rolling_restart_fails_no_call_of_a_client_with_several_endpoints(ClusterEngine engine)
     {
         var group = await StartThree(engine);

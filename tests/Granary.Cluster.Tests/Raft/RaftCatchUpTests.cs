@@ -3,12 +3,12 @@ using System.Net.Http.Json;
 namespace Granary.Cluster.Tests.Raft;
 
 /// <summary>Members that the log no longer reaches, and witnesses.</summary>
-[Trait(Tier.Name, Tier.Full)]
 public sealed class RaftCatchUpTests : RaftTest
 {
     private const string SmallLog = "--raft-log-bytes=4MiB";
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_running_member_that_lags_beyond_the_trimmed_log_loads_a_snapshot_while_writes_continue()
     {
         var group = await Found(3, SmallLog);
@@ -51,6 +51,7 @@ public sealed class RaftCatchUpTests : RaftTest
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task One_snapshot_suffices_although_many_times_the_log_is_written_during_its_transfer(bool isNewMember)
     {
         var group = await Found(3, "--raft-log-bytes=200000");
@@ -80,6 +81,7 @@ public sealed class RaftCatchUpTests : RaftTest
 
     [Fact]
     [Needs(Need.Etcd)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Across_a_snapshot_a_watch_resumes_from_history_or_is_canceled_as_compacted()
     {
         var group = await Found(3, SmallLog);
@@ -122,6 +124,7 @@ public sealed class RaftCatchUpTests : RaftTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_restarted_member_serves_the_snapshot_that_its_quorum_depends_on()
     {
         var group = await Found(3, SmallLog);
@@ -142,6 +145,7 @@ public sealed class RaftCatchUpTests : RaftTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_member_catches_up_over_a_link_that_needs_longer_than_the_election_timeout_for_one_entry()
     {
         var group = await Found(3);
@@ -154,6 +158,7 @@ public sealed class RaftCatchUpTests : RaftTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_new_member_resumes_its_snapshot_after_a_cut()
     {
         var group = await Found(1, "--engine=raft", SmallLog);
@@ -173,6 +178,7 @@ public sealed class RaftCatchUpTests : RaftTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_member_rebuilds_a_deleted_store_and_refuses_a_deleted_journal()
     {
         var group = await Found(3, SmallLog);
@@ -189,6 +195,7 @@ public sealed class RaftCatchUpTests : RaftTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_witness_that_alone_has_the_newest_entries_passes_them_on_and_resigns()
     {
         var group = NewGroup(SmallLog);

@@ -6,7 +6,7 @@ namespace Granary.Cluster.Tests.Raft;
 public sealed class RaftFailoverTests : RaftTest
 {
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [OwnProcesses]
     public async Task Three_members_form_a_cluster_and_keep_writes_when_the_leader_or_all_are_killed()
     {
         var group = await Found(3);
@@ -64,7 +64,7 @@ public sealed class RaftFailoverTests : RaftTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
+    [Trait(Tier.Name, Tier.Native)]
     [Needs(Need.Linux)]
     public async Task An_isolated_leader_serves_no_stale_read_and_returns_without_exiting()
     {

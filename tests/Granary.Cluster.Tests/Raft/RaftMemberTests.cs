@@ -49,7 +49,7 @@ public sealed class RaftMemberTests : RaftTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
+    [Trait(Tier.Name, Tier.Native)]
     [Needs(Need.Etcd)]
     public async Task A_removed_leader_exits_and_stays_out_until_it_is_added_again()
     {
@@ -82,7 +82,7 @@ public sealed class RaftMemberTests : RaftTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_voter_that_lost_its_data_directory_is_refused_even_if_no_member_ran_at_its_start()
     {
         var group = await Found(3);

@@ -3,10 +3,10 @@ using System.Net.Sockets;
 namespace Granary.Cluster.Tests.Raft;
 
 /// <summary>The peer port: TLS, foreign connections, and host names.</summary>
-[Trait(Tier.Name, Tier.Full)]
 public sealed class RaftPeerTests : RaftTest
 {
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Only_a_member_with_a_certificate_from_the_CA_is_admitted()
     {
         var group = NewGroup(Server.SecurePeers);
@@ -32,6 +32,7 @@ public sealed class RaftPeerTests : RaftTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Members_with_generated_certificates_form_a_cluster_that_survives_foreign_connections()
     {
         var group = await Found(2, Server.SecurePeers, "--peer-auto-tls");
@@ -50,6 +51,7 @@ public sealed class RaftPeerTests : RaftTest
     // Each member gets a mount namespace with the test's hosts file, which requires root.
     [Fact]
     [Needs(Need.Mounts)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Names_may_resolve_late_and_change()
     {
         var group = NewGroup();

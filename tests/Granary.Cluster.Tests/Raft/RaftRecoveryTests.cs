@@ -1,10 +1,10 @@
 namespace Granary.Cluster.Tests.Raft;
 
 /// <summary>The ways back after the loss of the quorum.</summary>
-[Trait(Tier.Name, Tier.Full)]
 public sealed class RaftRecoveryTests : RaftTest
 {
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_survivor_is_forced_into_a_new_cluster_that_keeps_the_old_members_out_and_grows_again()
     {
         var group = await Found(3);
@@ -31,6 +31,7 @@ public sealed class RaftRecoveryTests : RaftTest
 
     [Fact]
     [Needs(Need.Etcd)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_snapshot_is_restored_into_three_members_and_one_with_other_data_is_rejected()
     {
         await using var source = await Server.Start(Product.Etcd, Cancellation);
@@ -78,6 +79,7 @@ public sealed class RaftRecoveryTests : RaftTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task The_data_of_a_single_server_is_not_taken_for_that_of_a_founder()
     {
         var group = await Found(1);

@@ -4,7 +4,6 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Raft;
 
 /// <summary>Two full members and a witness, while one full member is down.</summary>
-[Trait(Tier.Name, Tier.Full)]
 public sealed class WitnessTests : RaftTest
 {
     private const string SmallWitnessLog = "--witness-log-bytes=64MiB";
@@ -16,6 +15,7 @@ public sealed class WitnessTests : RaftTest
 
     // More than a follower accepts without applying it, which it cannot do before the new leader's first entry is committed.
     [InlineData("--raft-log-bytes=256MiB", 540)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Acknowledged_writes_survive_the_loss_of_the_only_running_full_member(string witnessFlag, int mebibytes)
     {
         var (_, leader, lagging, witness) = await Start(witnessFlag);
@@ -33,6 +33,7 @@ public sealed class WitnessTests : RaftTest
     [InlineData(true)]
     [InlineData(false)]
     [Needs(Need.Etcd)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_filling_log_warns_and_then_stops_writes_until_the_member_returns_or_is_removed(bool returns)
     {
         var (_, leader, lagging, _) = await Start(SmallWitnessLog);
@@ -61,6 +62,7 @@ public sealed class WitnessTests : RaftTest
 
     [Fact]
     [Needs(Need.GitHistory)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_full_witness_stops_acknowledging_a_leader_that_ignores_its_limit()
     {
         var (_, leader, lagging, _) = await Start(await Releases.Program(Releases.BeforeVersion3, Cancellation), [SmallWitnessLog]);
@@ -86,6 +88,7 @@ public sealed class WitnessTests : RaftTest
 
     [Fact]
     [Needs(Need.Etcd)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_learner_that_is_down_does_not_fill_the_log()
     {
         var (group, leader, _, _) = await Start(SmallWitnessLog);
@@ -99,6 +102,7 @@ public sealed class WitnessTests : RaftTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Without_a_leader_a_witness_is_alive_but_neither_ready_nor_healthy()
     {
         var (_, leader, follower, witness) = await Start();
