@@ -1,1 +1,1 @@
-[assembly: OwnProcesses]
+[assembly: Trait(Tier.Name, Tier.Full)]

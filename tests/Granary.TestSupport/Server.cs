@@ -310,7 +310,7 @@ public sealed class Server : IAsyncDisposable
         _namedStore ??= NamedStoreEndpoint.Of(this);
         var start = StartInfo(await Database);
         _canBeHosted = canBeHosted;
-        if (canBeHosted && HostedProgram.HasHost)
+        if (canBeHosted && SharedHost.IsUsed)
         {
             return _process = HostedProgram.StartServer(start.ArgumentList, Keep);
         }

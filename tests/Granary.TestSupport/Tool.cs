@@ -19,7 +19,7 @@ public sealed record Tool(int ExitCode, string Output, string Error)
     /// <summary>Runs a command, in the shared host if possible. A command line that could start a server always gets a process.</summary>
     public static Task<Tool> Granary(CancellationToken cancellationToken, params string[] arguments)
     {
-        var isHosted = HostedProgram.HasHost && HostedProgram.SuitsTest && arguments is [not ("serve" or ['-', ..]), ..];
+        var isHosted = SharedHost.IsUsed && HostedProgram.SuitsTest && arguments is [not ("serve" or ['-', ..]), ..];
         return isHosted ? HostedProgram.RunCommand(arguments, cancellationToken) : End(StartGranary(arguments), cancellationToken);
     }
 

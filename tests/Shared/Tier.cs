@@ -14,12 +14,19 @@ internal static class Tier
 
     private const string Variable = "GRANARY_TEST_TIER";
 
-    public static bool IsFull { get; } = Environment.GetEnvironmentVariable(Variable) switch
+    private static readonly string[] Later = Environment.GetEnvironmentVariable(Variable) switch
     {
-        null or "" or "quick" => false,
-        Full => true,
-        var other => throw new InvalidOperationException($"{Variable} is '{other}': it can be 'quick' or 'full'."),
+        null or "" or "quick" => [Native, Full],
+        Native => [Full],
+        Full => [],
+        var other => throw new InvalidOperationException($"{Variable} is '{other}': it can be 'quick', 'native' or 'full'."),
     };
+
+    public static bool IsFull => Later.Length == 0;
+
+    /// <summary>Whether this run's tier has a test with these traits.</summary>
+    public static bool Includes(IReadOnlyDictionary<string, IReadOnlyCollection<string>> traits) =>
+        !traits.GetValueOrDefault(Name, []).Intersect(Later).Any();
 
     /// <summary>A number of repetitions or a data size that differs by tier.</summary>
     public static int Count(int quick, int full) => IsFull ? full : quick;

@@ -5,24 +5,20 @@ using Xunit;
 
 namespace Granary.TestSupport;
 
-/// <summary>A server or a command in <c>Granary.TestHost</c>, the process that all suites of a run on the .NET runtime share.</summary>
+/// <summary>A server or a command in the <see cref="SharedHost"/>.</summary>
 internal sealed class HostedProgram : IRunningServer
 {
-    private static readonly string? HostSocket = Environment.GetEnvironmentVariable("GRANARY_TEST_HOST");
-
     private readonly Socket _connection = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
     private readonly Task<int> _exited;
 
     private HostedProgram(IEnumerable<string> arguments, Action<string> onOutput, Action<string> onError)
     {
         RunJournal.AddStart("hosted");
-        _connection.Connect(new UnixDomainSocketEndPoint(HostSocket!));
+        _connection.Connect(new UnixDomainSocketEndPoint(SharedHost.Socket));
         _connection.Send(Encoding.ASCII.GetBytes(string.Join(' ', arguments.Select(Uri.EscapeDataString)) + "\n"));
         var responses = new NetworkStream(_connection);
         _exited = Task.Run(() => Receive(responses, onOutput, onError));
     }
-
-    public static bool HasHost => !string.IsNullOrEmpty(HostSocket);
 
     /// <summary>Whether the current test or fixture is in the quick tier, and asks for no process.</summary>
     public static bool SuitsTest
@@ -30,7 +26,7 @@ internal sealed class HostedProgram : IRunningServer
         get
         {
             var traits = (TestContext.Current.TestCase?.Traits ?? TestContext.Current.TestClass?.Traits)?.Keys ?? [];
-            return RunJournal.IsOpen && !traits.Any(static name => name is Tier.Name or OwnProcessesAttribute.Trait);
+            return NeedsExecutor.IsRunning && !traits.Any(static name => name is Tier.Name or OwnProcessesAttribute.Trait);
         }
     }
 
@@ -87,6 +83,6 @@ internal sealed class HostedProgram : IRunningServer
             (kind == '1' ? onOutput : onError)(text);
         }
 
-        throw new InvalidOperationException("The shared host has exited. tests/run prints its log at the end.");
+        throw new InvalidOperationException("The shared host has exited. Its log is in the output of the run.");
     }
 }

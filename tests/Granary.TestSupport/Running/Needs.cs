@@ -25,6 +25,8 @@ public static class Needs
         return probe.ExitCode == 0 ? probe.Output.Trim() : throw new InvalidOperationException($"{need} is missing: {probe.Error}");
     }
 
+    internal static string DescribeMissing(Need need) => $"{need} is missing: {Probe(need).Error.TrimEnd().Split('\n')[^1]}.";
+
     internal static IEnumerable<Need> Of(ITestCase test)
     {
         var arguments = (test as XunitTestCase)?.TestMethodArguments.OfType<Enum>() ?? [];

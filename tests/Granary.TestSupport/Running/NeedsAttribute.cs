@@ -2,7 +2,7 @@ using Xunit.v3;
 
 namespace Granary.TestSupport;
 
-/// <summary>Declares what a test needs besides the .NET SDK. <c>tests/run</c> leaves the test out if any of it is missing.</summary>
+/// <summary>Declares what a test needs besides the .NET SDK. The test is left out if any of it is missing.</summary>
 /// <remarks>A theory's row also declares the needs that its enum arguments name, such as <see cref="Product.Etcd"/>.</remarks>
 [AttributeUsage(AttributeTargets.Assembly | AttributeTargets.Class | AttributeTargets.Method, AllowMultiple = true)]
 public sealed class NeedsAttribute(params Need[] needs) : Attribute, ITraitAttribute

@@ -1,0 +1,1 @@
+[assembly: Trait(Tier.Name, Tier.Native)]

@@ -1,1 +1,0 @@
-[assembly: TestFramework(typeof(Granary.TestSupport.NeedsFramework))]
