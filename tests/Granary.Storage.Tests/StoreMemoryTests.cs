@@ -49,11 +49,14 @@ public sealed class StoreMemoryTests : IDisposable
         }
     }
 
-    [Fact]
-    public void Slow_writes_after_a_burst_shrink_the_tables()
+    [Theory]
+    [InlineData(false, Mebibyte / 4)]
+    [InlineData(true, 4 * Mebibyte)]
+    public void Slow_writes_after_a_burst_shrink_the_tables_except_in_a_bulk_load(bool isBulkLoad, int tableBytes)
     {
         var time = new FakeTimeProvider();
-        using var buffer = new WriteBufferStore(Open(Mebibyte), 4 * Mebibyte, time);
+        using var store = Open(cacheBytes: 0);
+        using var buffer = new WriteBufferStore(store, 4 * Mebibyte, time) { IsBulkLoad = isBulkLoad };
         Write(buffer, 4000, 1000);
         Assert.Equal(4 * Mebibyte, buffer.TableBytes);
 
@@ -63,11 +66,11 @@ public sealed class StoreMemoryTests : IDisposable
             Write(buffer, 100, 1000);
         }
 
-        Assert.Equal(Mebibyte / 4, buffer.TableBytes);
+        Assert.Equal(tableBytes, buffer.TableBytes);
     }
 
     [Fact]
-    public void Only_a_quiet_store_releases_its_memtables_under_writes()
+    public void Memtables_are_released_under_writes_only_at_a_low_rate()
     {
         using var store = Open(Mebibyte);
         Assert.False(IsDueAfter(values: 10));

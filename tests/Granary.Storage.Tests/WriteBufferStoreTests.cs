@@ -5,6 +5,7 @@ using Granary.Storage.Stores;
 using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
 using Granary.Storage.Stores.WriteBuffer;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Storage.Tests;
 
@@ -266,8 +267,11 @@ public sealed class WriteBufferStoreTests
         }
     }
 
-    private static WriteBufferStore Open(StorePlace place, int tableBytes) =>
-        new(new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ValueCacheBytes = 256 << 10 }), tableBytes);
+    private static WriteBufferStore Open(StorePlace place, int tableBytes)
+    {
+        var rocks = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ValueCacheBytes = 256 << 10 });
+        return new WriteBufferStore(rocks, tableBytes, new FakeTimeProvider());
+    }
 
     private static void Write(IStore store, Change[] changes)
     {

@@ -10,11 +10,11 @@ public sealed partial class RocksStore
     // Under heavy writes, the memtables hold what arrives during this many calls of FitMemory.
     private const int MinFitsPerFlush = 2;
 
-    // A store with fewer writes between two calls of FitMemory is quiet. It has the time to flush small memtables.
-    private const long MaxQuietBytes = 2 << 20;
-    private const long MinQuietFlushBytes = 8 << 20;
+    // A store with fewer writes between two calls of FitMemory can afford to flush small memtables.
+    private const long LowRateBytes = 2 << 20;
+    private const long MinLowRateFlushBytes = 8 << 20;
 
-    private bool _isQuiet;
+    private bool _hasLowRate;
     private long _writtenAtFit;
     private long _writtenAtEarlyFlush;
 
@@ -27,7 +27,7 @@ public sealed partial class RocksStore
         // Each few flushes make RocksDB rewrite the current data, so a budget of that size keeps the cost per write level.
         var written = _writer.WrittenBytes;
         var wanted = Math.Max(liveBytes, MinFitsPerFlush * (written - _writtenAtFit));
-        _isQuiet = written - _writtenAtFit is > 0 and < MaxQuietBytes;
+        _hasLowRate = written - _writtenAtFit is > 0 and < LowRateBytes;
         _writtenAtFit = written;
 
         // A burst of large values would fill small memtables before the next call.
@@ -35,8 +35,8 @@ public sealed partial class RocksStore
         return _memory.FitCaches(liveBytes, maxExtraBytes);
     });
 
-    /// <summary>Whether slow, steady writes have gathered enough for <see cref="ReleaseMemory"/>. Such a store is never idle.</summary>
-    public bool IsReleaseDue(double liveBytes) => _isQuiet && UnflushedBytes >= Math.Max(MinQuietFlushBytes, liveBytes);
+    /// <summary>Whether slow, steady writes have left enough data for <see cref="ReleaseMemory"/>. Such a store is never idle.</summary>
+    public bool IsReleaseDue(double liveBytes) => _hasLowRate && UnflushedBytes >= Math.Max(MinLowRateFlushBytes, liveBytes);
 
     /// <summary>Loads the current versions into the free space of the value cache. Slow, but far cheaper than a miss for each.</summary>
     public void WarmCache(CancellationToken cancellationToken)

@@ -46,11 +46,13 @@ internal sealed class ChangeTables(int maxTableBytes, TimeProvider time)
     public bool HasCurrentSize(ChangeTable table) => table.CapacityBytes == _tableBytes;
 
     /// <summary>Fits later tables to the write rate. Call it whenever a table is full. Not thread-safe.</summary>
-    public void OnFull()
+    public void OnFull(bool isBulkLoad)
     {
         var fillTime = time.GetElapsedTime(_lastFull);
         _lastFull = time.GetTimestamp();
-        if (fillTime < MinFillTime)
+
+        // Each table of a bulk load becomes files of its own, and fewer are better at any rate.
+        if (isBulkLoad || fillTime < MinFillTime)
         {
             _tableBytes = (int)Math.Min(GrowthFactor * _tableBytes, maxTableBytes);
         }

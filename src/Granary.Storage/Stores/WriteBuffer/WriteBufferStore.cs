@@ -144,7 +144,7 @@ public sealed class WriteBufferStore : IStore
         {
             if (!changes.HasRanges)
             {
-                _tables.OnFull();
+                _tables.OnFull(IsBulkLoad);
             }
 
             StartTable();
