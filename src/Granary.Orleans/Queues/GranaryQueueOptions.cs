@@ -17,8 +17,8 @@ public sealed class GranaryQueueOptions
     public TimeSpan RetryTime { get; set; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
-    /// The grain classes with implicit subscriptions that only some silos have, by their names with or without the namespace. While no
-    /// running silo has one of them, all items wait. Without this, Orleans would find no subscriber, and the items would be deleted.
+    /// The grain classes with implicit subscriptions that only some silos have, by their names with or without the namespace. While any
+    /// is missing from the cluster, all items wait. Without this, Orleans would find no subscriber, and the items would be deleted.
     /// </summary>
     public ICollection<string> RequiredSubscribers { get; } = [];
 }

@@ -1,6 +1,7 @@
 using Granary.Platform;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
 using Orleans.Metadata;
 using Orleans.Providers;
 using Orleans.Providers.Streams.Common;
@@ -8,13 +9,16 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Queues;
 
-/// <summary>Keeps a silo from reading its queues while the cluster lacks a class of the option of this name. It is thread-safe.</summary>
+/// <summary>Pauses a silo's queues while any of <see cref="GranaryQueueOptions.RequiredSubscribers"/> is missing. Thread-safe.</summary>
 /// <remarks>
 /// Orleans knows only the implicit subscribers of running silos, and a pulling agent caches each stream's subscribers. So an agent that has
 /// run during such an outage must delete no more items, and is restarted when the class returns.
 /// </remarks>
 internal sealed partial class RequiredSubscribers(QueueServices queues, IServiceProvider services)
 {
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+
+    private readonly ISiloStatusOracle _status = services.GetRequiredService<ISiloStatusOracle>();
     private readonly IClusterManifestProvider _manifests = services.GetRequiredService<IClusterManifestProvider>();
     private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private readonly Lock _gate = new();
@@ -31,7 +35,7 @@ internal sealed partial class RequiredSubscribers(QueueServices queues, IService
             var manifest = _manifests.Current;
             if (manifest != _checked)
             {
-                // Versions between two checks go unseen, so only a silo that is in both proves that there was no gap.
+                // Versions between two checks are not observed, so only a silo that is in both guarantees that there was no gap.
                 var remaining = manifest.Silos.Where(silo => _checked?.Silos.ContainsKey(silo.Key) == true);
                 _outages += MissingFrom(remaining).Length > 0 ? 1 : 0;
                 _missing = MissingFrom(manifest.Silos);
@@ -77,22 +81,32 @@ internal sealed partial class RequiredSubscribers(QueueServices queues, IService
         return [.. queues.Options.RequiredSubscribers.Where(name => !names.Contains(name))];
     }
 
-    // Orleans runs the commands in order, also after the call of one has timed out.
+    // Orleans discards a waiting command when any other arrives, and stopped agents leave no receiver that would retry.
     private async Task RestartAgents()
     {
         await Execute(PersistentStreamProviderCommand.StopAgents);
-        await Execute(PersistentStreamProviderCommand.StartAgents);
+        while (!_status.CurrentStatus.IsTerminating())
+        {
+            await Execute(PersistentStreamProviderCommand.StartAgents);
+            if (await Execute(PersistentStreamProviderCommand.GetAgentsState) is StreamLifecycleOptions.RunState.AgentsStarted)
+            {
+                return;
+            }
+
+            await Task.Delay(RetryInterval);
+        }
     }
 
-    private async Task Execute(PersistentStreamProviderCommand command)
+    private async Task<object?> Execute(PersistentStreamProviderCommand command)
     {
         try
         {
-            await services.GetRequiredKeyedService<IControllable>(queues.Name).ExecuteCommand((int)command, arg: null);
+            return await services.GetRequiredKeyedService<IControllable>(queues.Name).ExecuteCommand((int)command, arg: null);
         }
         catch (Exception exception)
         {
             LogFailed(queues.Logger, exception, command, queues.Name);
+            return null;
         }
     }
 }
