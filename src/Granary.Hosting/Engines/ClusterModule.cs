@@ -9,7 +9,7 @@ using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Replication.Transitions;
 using Granary.Settings;
-using Granary.Streams;
+using Granary.Streams.SiloStream;
 using Orleans.Configuration;
 
 namespace Granary.Hosting.Engines;

@@ -1,7 +1,7 @@
 using Granary.Api.Membership;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
-using Granary.Streams;
+using Granary.Streams.SiloStream;
 
 namespace Granary.Hosting.Engines;
 
