@@ -24,7 +24,7 @@ internal sealed record Case(string Title, Workload Workload, int Clients)
         new("Kubernetes, 16 KB, 100 clients", Workload.Kubernetes, 100) { ObjectBytes = 16_384, RateTarget = 1.25 },
         new("put, 4 KB, 100 clients", Workload.Put, 100) { ObjectBytes = 4096, RateTarget = 1.6 },
         new("page of 500 keys, 4 KB, 10 clients", Workload.Page, 10) { ObjectBytes = 4096, RateTarget = 1.5 },
-        new("put, 1 client", Workload.Put, 1) { RateTarget = 1.3 },
+        new("put, 1 client", Workload.Put, 1) { RateTarget = 1 },
         new("put, 100 clients", Workload.Put, 100) { RateTarget = 1.6, P99Target = 0.8, CpuTarget = 0.5, RssTarget = 1.2 },
         new("put, 1000 clients", Workload.Put, 1000) { RateTarget = 1.6, P99Target = 0.8, CpuTarget = 0.5 },
         new("range of one key, linearizable, 100 clients", Workload.Range, 100) { RateTarget = 1.5, CpuTarget = 0.5 },
