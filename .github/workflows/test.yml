@@ -64,6 +64,6 @@ jobs:
       - uses: actions/setup-dotnet@v5
         with:
           dotnet-version: 10.0.x
-      - run: dotnet test -c Release --solution tests/Portable.slnf
+      - run: dotnet test -c Release --solution tests/Portable.slnf --filter-class 'Granary.*' --minimum-expected-tests 1
       - name: Build and run the program
         run: dotnet run -c Release --project src/Granary.Server -- version

@@ -105,7 +105,7 @@ public sealed class LifetimeTests : EmbeddedTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Members_that_stop_one_by_one_log_that_the_last_cannot_save()
     {
         var hosts = await Task.WhenAll(NewMembers(2).Select(member => Start(member)));

@@ -42,6 +42,7 @@ public sealed class KeyspaceAdminTests
     [Theory]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_follower_changes_them_and_reports_all_members_and_the_next_leader_enforces_them(ClusterEngine engine)
     {
         await using var group = await MemberGroup.Start(Product.Granary, engine, 3, Cancellation);

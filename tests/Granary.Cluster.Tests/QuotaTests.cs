@@ -80,7 +80,7 @@ public sealed class QuotaTests : GroupTest
     [Theory]
     [InlineData("2MiB")]
     [InlineData("-1")]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_read_replica_enforces_the_quota_of_the_voters_instead_of_its_own(string own)
     {
         var group = Own(new RaftGroup(Product.Granary, "--engine=raft", "--election-timeout=3000", Quota));

@@ -9,8 +9,8 @@ namespace Granary.TestSupport;
 /// <summary>Shows every runner, also an IDE, only the tests of this run's tier. A filter selects among the tests of all tiers.</summary>
 internal sealed partial class SuiteFramework : XunitTestFramework
 {
-    private static readonly bool HasFilter =
-        Environment.GetCommandLineArgs().Any(static argument => argument.StartsWith("--filter", StringComparison.Ordinal));
+    private static readonly bool HasFilter = Environment.GetCommandLineArgs().Any(static argument =>
+        argument.StartsWith("--filter", StringComparison.Ordinal) && !argument.StartsWith("--filter-not", StringComparison.Ordinal));
 
     protected override ITestFrameworkDiscoverer CreateDiscoverer(Assembly assembly) => new Discoverer(Describe(assembly));
 

@@ -39,7 +39,7 @@ public sealed class PostgresOutageTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Members_that_were_all_killed_return_under_new_peer_addresses()
     {
         Server[] servers = [await Leader(), await Follower()];
@@ -118,7 +118,7 @@ public sealed class PostgresOutageTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Peer_metrics_are_labeled_with_the_other_member()
     {
         Server[] servers = [await Leader("--log-level=debug"), await Follower("--log-level=debug")];

@@ -62,7 +62,7 @@ public sealed class PostgresPeerTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_certificate_may_name_only_the_host_of_the_peer_url_and_no_other()
     {
         var authority = new Authority(_directory, "members");

@@ -107,6 +107,7 @@ public sealed class StoreLifecycleTests : StoreTest
 
     [Fact]
     [Needs(Need.Linux)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Creating_and_deleting_stores_leaks_no_threads_files_or_memory()
     {
         const int Concurrent = 4;

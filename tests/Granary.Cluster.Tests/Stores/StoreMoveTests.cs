@@ -75,7 +75,7 @@ public sealed class StoreMoveTests : StoreTest
         }
     }
 
-    [Fact, Trait(Tier.Name, Tier.Native)]
+    [Fact, Trait(Tier.Name, Tier.Full)]
     public async Task A_single_server_that_has_grown_hosts_stores_and_a_rebalance_spreads_them()
     {
         var group = NewGroup("--store-repair-delay=off");

@@ -21,6 +21,6 @@ internal static class SharedHost
     private static string Start()
     {
         _own = Process.Start(new ProcessStartInfo(GranaryProgram.TestHost) { RedirectStandardInput = true, RedirectStandardOutput = true });
-        return _own!.StandardOutput.ReadLine() ?? throw new InvalidOperationException("The shared host has exited at its start.");
+        return _own!.StandardOutput.ReadLine() ?? throw new InvalidOperationException("The shared host exited during start-up.");
     }
 }
