@@ -82,11 +82,30 @@ public sealed class SwarmTests
         ? given.Split(',').Select(static seed => int.Parse(seed, CultureInfo.InvariantCulture))
         : null;
 
-    private Task RunAll(IEnumerable<Scenario> scenarios, int defaultJobs = 2)
+    // Five replicas of steady overwrites saturate two CPUs. With a second scenario, members lag and lose leadership without a fault.
+    private static bool NeedsWholeMachine(Scenario scenario) =>
+        scenario.Has(Feature.SteadyOverwrites) && scenario.FullVoters + scenario.ReadReplicas >= 5;
+
+    private async Task RunAll(IEnumerable<Scenario> scenarios, int defaultJobs = 2)
     {
         var jobs = Tier.Count(quick: defaultJobs, full: defaultJobs, "GRANARY_NEMESIS_JOBS");
-        return Parallel.ForEachAsync(
-            scenarios, new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = Cancellation }, Run);
+        var options = new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = Cancellation };
+        var deferred = new ConcurrentQueue<Scenario>();
+        await Parallel.ForEachAsync(scenarios, options, async (scenario, token) =>
+        {
+            if (NeedsWholeMachine(scenario))
+            {
+                deferred.Enqueue(scenario);
+                return;
+            }
+
+            await Run(scenario, token);
+        });
+
+        foreach (var scenario in deferred)
+        {
+            await Run(scenario, Cancellation);
+        }
     }
 
     private async ValueTask Run(Scenario scenario, CancellationToken cancellationToken)
