@@ -88,6 +88,22 @@ public sealed class RequestSizeTests(SmallRequestPair pair) : ConformanceTest(pa
     }
 
     [Fact]
+    public async Task Refused_frames_fail_no_other_call_of_their_connection()
+    {
+        var oversized = Framed(MaxFrameBytes * 3);
+        for (var round = 0; round < 20; round++)
+        {
+            var responses = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Pair.Invoke(oversized, Cancellation)));
+            foreach (var (_, subject) in responses)
+            {
+                Assert.Equal(StatusCode.ResourceExhausted, subject.Code);
+            }
+
+            await Same(Put("still", "served"));
+        }
+    }
+
+    [Fact]
     public async Task A_response_may_be_larger_than_any_request()
     {
         for (var i = 0; i < 120; i++)

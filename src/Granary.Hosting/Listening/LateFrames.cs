@@ -15,6 +15,8 @@ internal sealed class LateFrames
 {
     private const int PrefaceBytes = 24;
     private const int HeaderBytes = 9;
+    private const int FlagsOffset = 4;
+    private const byte AckFlag = 1;
     private const int PingBytes = 8;
     private const int RememberedResets = 1024;
 
@@ -24,6 +26,9 @@ internal sealed class LateFrames
     // The streams that were reset, and whether by the client. Kestrel needs the client's first reset to release the stream.
     private readonly Dictionary<int, bool> _reset = [];
     private readonly Queue<int> _resetInOrder = new();
+
+    // The PINGs that Kestrel has yet to acknowledge, in order, and whether this class has inserted each.
+    private readonly Queue<bool> _pings = new();
     private readonly Lock _gate = new();
     private readonly byte[] _sentHeader = new byte[HeaderBytes];
 
@@ -65,6 +70,10 @@ internal sealed class LateFrames
             {
                 Remember(stream, isByClient: true);
             }
+            else if (type == FrameType.Ping && !IsPingAck(header))
+            {
+                _pings.Enqueue(false);
+            }
         }
 
         return Math.Min(_next, reader.Length);
@@ -72,14 +81,22 @@ internal sealed class LateFrames
 
     public void OnConsumed(long bytes) => _next -= bytes;
 
-    /// <summary>Finds the server's resets in the next bytes of its output.</summary>
-    public void OnWritten(ReadOnlySpan<byte> output)
+    /// <summary>Finds the server's resets and PING acknowledgements in the next bytes of its output.</summary>
+    public void OnWritten(Span<byte> output)
     {
         while (output.Length > _unsentPayloadBytes)
         {
             output = output[_unsentPayloadBytes..];
             var part = output[..Math.Min(output.Length, HeaderBytes - _sentHeaderBytes)];
             part.CopyTo(_sentHeader.AsSpan(_sentHeaderBytes));
+
+            // .NET's client closes the connection after an acknowledgement that it has not asked for. Without the flag, it is a valid PING.
+            var flags = FlagsOffset - _sentHeaderBytes;
+            if (flags >= 0 && flags < part.Length && IsPingAck(_sentHeader) && AcknowledgesInsertedPing())
+            {
+                part[flags] = 0;
+            }
+
             output = output[part.Length..];
             _sentHeaderBytes = (_sentHeaderBytes + part.Length) % HeaderBytes;
             var (length, type, stream) = _sentHeaderBytes == 0 ? ReadHeader(_sentHeader) : default;
@@ -110,6 +127,9 @@ internal sealed class LateFrames
         (FrameType)header[3],
         BinaryPrimitives.ReadInt32BigEndian(header[5..]) & int.MaxValue);
 
+    private static bool IsPingAck(ReadOnlySpan<byte> header) =>
+        ReadHeader(header).Type == FrameType.Ping && (header[FlagsOffset] & AckFlag) != 0;
+
     // For the connection itself, and without flags.
     private static void WriteHeader(Span<byte> target, FrameType type, int length)
     {
@@ -136,11 +156,19 @@ internal sealed class LateFrames
         if (isUrgent && length >= Taken && frame.Length >= Taken + HeaderBytes)
         {
             OverwriteHeader(frame, FrameType.Ping, PingBytes);
+            _pings.Enqueue(true);
             frame = frame.Slice(Taken);
             length -= Taken;
         }
 
         OverwriteHeader(frame, FrameType.Unknown, length);
+    }
+
+    // Call it once for each acknowledgement.
+    private bool AcknowledgesInsertedPing()
+    {
+        using var locked = _gate.EnterScope();
+        return _pings.TryDequeue(out var isInserted) && isInserted;
     }
 
     private void Remember(int stream, bool isByClient)

@@ -56,6 +56,12 @@ public sealed class LateFrameTests
             await connection.ReadExactlyAsync(payload, Cancellation);
             var frame = (header[3], BinaryPrimitives.ReadInt32BigEndian(header.AsSpan(5)));
             window += frame == (WindowUpdate, 0) ? BinaryPrimitives.ReadInt32BigEndian(payload) : 0;
+            if (frame == (Ping, 0))
+            {
+                Assert.NotEqual(Acknowledged, header[4]);
+                await Send(Frame(Ping, Acknowledged, 0, payload));
+            }
+
             return frame;
         }
     }
@@ -102,6 +108,29 @@ public sealed class LateFrameTests
             frames.Inspect(new ReadOnlySequence<byte>(input));
 
             Assert.Equal([.. Beginning(0), .. Frame(0xef, 0, 0, "late"u8), .. kept], input);
+        }
+    }
+
+    [Fact]
+    public async Task A_client_receives_acknowledgements_only_for_its_own_pings()
+    {
+        var (ping, acknowledgement) = (Frame(Ping, 0, 0, new byte[8]), Frame(Ping, Acknowledged, 0, new byte[8]));
+
+        // The last of these frames exceeds 512 KiB, and becomes a PING.
+        var late = Enumerable.Range(0, 33).SelectMany(_ => Frame(Data, 0, 1, new byte[MaxFrameBytes])).ToArray();
+        byte[] output = [.. acknowledgement, .. ping, .. acknowledgement, .. acknowledgement];
+        for (var size = 1; size <= output.Length; size++)
+        {
+            var pipe = new Pipe();
+            var frames = new LateFrames();
+            var transport = new LateFrameTransport(new DuplexPipe(pipe.Reader, pipe.Writer), frames);
+            frames.Inspect(new ReadOnlySequence<byte>([.. Beginning(0), .. ping, .. acknowledgement, .. Reset(1), .. late, .. ping]));
+
+            output.Chunk(size).ToList().ForEach(part => transport.Output.Write(part));
+
+            await pipe.Writer.CompleteAsync();
+            var sent = await pipe.Reader.ReadAsync(Cancellation);
+            Assert.Equal([.. acknowledgement, .. ping, .. ping, .. acknowledgement], sent.Buffer.ToArray());
         }
     }
 
