@@ -14,7 +14,7 @@ public sealed class WitnessTests : RaftTest
     [InlineData("--raft-log-bytes=1MiB", 12)]
 
     // More than a follower accepts without applying it, which it cannot do before the new leader's first entry is committed.
-    [InlineData("--raft-log-bytes=256MiB", 540)]
+    [InlineData("--raft-log-bytes=256MiB", 540, Traits = [Tier.Name, Tier.Full])]
     [Trait(Tier.Name, Tier.Native)]
     public async Task Acknowledged_writes_survive_the_loss_of_the_only_running_full_member(string witnessFlag, int mebibytes)
     {
