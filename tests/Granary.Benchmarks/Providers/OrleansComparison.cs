@@ -11,6 +11,9 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
 {
     private const string StateKeys = "orleans/dev/storage/compared/state/compared/key/";
 
+    // The runtime recompiles hot methods in the background, which takes CPU time from the first rounds.
+    private const int WarmUpRounds = 2;
+
     /// <summary>Measures, and prints a table for each of Granary's deployments beside each other store.</summary>
     public async Task Run(CancellationToken cancellationToken)
     {
@@ -29,6 +32,14 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         await using var onRanges = await ComparedSilo.Start("four key ranges", OrleansProviders.AddGranary, split);
         OrleansProviders[] others = [new(onRedis), new(onPostgres) { IsBrief = true }];
         OrleansProviders[] ours = [new(remote), new(embedded), new(onMembers) { IsBrief = true }, new(onRanges) { IsBrief = true }];
+
+        for (var round = 0; round < WarmUpRounds; round++)
+        {
+            foreach (var providers in others.Concat(ours))
+            {
+                await providers.WarmUp(new ClientLoad(options), cancellationToken);
+            }
+        }
 
         // The stores take turns within a workload, so that a change in the machine's speed affects all of them.
         foreach (var workload in OrleansProviders.AllWorkloads.SelectMany(workload => Enumerable.Repeat(workload, options.Rounds)))

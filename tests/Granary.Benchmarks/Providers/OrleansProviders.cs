@@ -54,6 +54,10 @@ internal sealed class OrleansProviders(ComparedSilo silo)
 
     public double MedianOf(string workload) => Median.Of(_results.FindAll(one => one.Workload == workload), static one => one.Rate);
 
+    /// <summary>Writes states for one round that is not recorded.</summary>
+    public Task WarmUp(ClientLoad load, CancellationToken cancellationToken) =>
+        load.Measure(Callers, key => Write(key, ClientLoad.Value), cancellationToken);
+
     /// <summary>Measures one round of a workload, unless this store leaves it out.</summary>
     public async Task Measure(string workload, ClientLoad load, CancellationToken cancellationToken)
     {
