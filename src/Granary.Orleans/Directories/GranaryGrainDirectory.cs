@@ -35,15 +35,18 @@ internal sealed partial class GranaryGrainDirectory(
 
     /// <summary>Registers a grain's address, unless another is registered. The given previous address is replaced.</summary>
     /// <returns>The address that is now registered.</returns>
-    public Task<GrainAddress?> Register(GrainAddress address, GrainAddress? previousAddress, CancellationToken cancellationToken) =>
-        RetryUntilResponse(() => RegisterOnce(address, previousAddress, cancellationToken), cancellationToken);
+    public async Task<GrainAddress?> Register(GrainAddress address, GrainAddress? previousAddress, CancellationToken cancellationToken)
+    {
+        GrainAddress? current = null;
+        await RetryUntilResponse(async () => current = await RegisterOnce(address, previousAddress, cancellationToken), cancellationToken);
+        return current;
+    }
 
     public Task Unregister(GrainAddress address) => Unregister(address, CancellationToken.None);
 
     /// <summary>Removes a grain's address, if it is this one.</summary>
-    public Task Unregister(GrainAddress address, CancellationToken cancellationToken) => RetryUntilResponse(
-        () => RemoveOnce(address.GrainId, address.SiloAddress is null ? null : address, address.Matches, cancellationToken),
-        cancellationToken);
+    public Task Unregister(GrainAddress address, CancellationToken cancellationToken) =>
+        Remove(address.GrainId, address.SiloAddress is null ? null : address, address.Matches, cancellationToken);
 
     public Task<GrainAddress?> Lookup(GrainId grainId) => Lookup(grainId, CancellationToken.None);
 
@@ -59,13 +62,7 @@ internal sealed partial class GranaryGrainDirectory(
         {
             try
             {
-                await RetryUntilResponse(
-                    async () =>
-                    {
-                        await Unregister(silo, cancellationToken);
-                        return true;
-                    },
-                    cancellationToken);
+                await RetryUntilResponse(() => Unregister(silo, cancellationToken), cancellationToken);
             }
             catch (GranaryException exception)
             {
@@ -117,30 +114,30 @@ internal sealed partial class GranaryGrainDirectory(
         await Parallel.ForEachAsync(client.EnumerateAsync(KeyRange.Prefix(prefix), cancellationToken: cancellationToken), parallel, async (pair, cancellationToken) =>
         {
             var grain = GrainId.Parse(Uri.UnescapeDataString(pair.Key.ToString()[prefix.Length..]), null);
-            await RetryUntilResponse(
-                () => RemoveOnce(grain, expected: null, address => silo.Equals(address.SiloAddress), cancellationToken), cancellationToken);
+            await Remove(grain, expected: null, address => silo.Equals(address.SiloAddress), cancellationToken);
         });
     }
 
-    // Returns whether it has removed the entry. The first attempt assumes the expected address, if there is one, which saves a read.
-    private async Task<bool> RemoveOnce(
+    private Task Remove(GrainId grain, GrainAddress? expected, Predicate<GrainAddress> isMeant, CancellationToken cancellationToken) =>
+        RetryUntilResponse(() => RemoveOnce(grain, expected, isMeant, cancellationToken), cancellationToken);
+
+    // The first write assumes the expected address, if there is one, which saves a read.
+    private async Task RemoveOnce(
         GrainId grain, GrainAddress? expected, Predicate<GrainAddress> isMeant, CancellationToken cancellationToken)
     {
         var key = Key(grain);
         if (expected is not null && await TryRemove(expected, Entry.Encode(expected)))
         {
-            return true;
+            return;
         }
 
         while (await _batcher.Get(key, cancellationToken) is { } stored && Entry.Decode(grain, stored.Value) is var there && isMeant(there))
         {
             if (await TryRemove(there, stored.Value))
             {
-                return true;
+                return;
             }
         }
-
-        return false;
 
         async Task<bool> TryRemove(GrainAddress address, Bytes value)
         {
@@ -150,13 +147,14 @@ internal sealed partial class GranaryGrainDirectory(
         }
     }
 
-    private static async Task<T> RetryUntilResponse<T>(Func<Task<T>> change, CancellationToken cancellationToken)
+    private static async Task RetryUntilResponse(Func<Task> change, CancellationToken cancellationToken)
     {
         for (var attempt = 1; ; attempt++)
         {
             try
             {
-                return await change();
+                await change();
+                return;
             }
             catch (GranaryException exception) when (attempt < MaxAttempts && (exception.MayHaveHappened || exception is CompactedException))
             {

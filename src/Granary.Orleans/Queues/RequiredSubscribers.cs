@@ -30,6 +30,11 @@ internal sealed partial class RequiredSubscribers(QueueServices queues, IService
     /// <summary>Identifies the period in which every class has been in the cluster without a gap; null while one is missing.</summary>
     public long? CurrentPeriod()
     {
+        if (queues.Options.RequiredSubscribers.Count == 0)
+        {
+            return 0;
+        }
+
         lock (_gate)
         {
             var manifest = _manifests.Current;
