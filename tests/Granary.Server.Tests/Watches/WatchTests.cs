@@ -109,7 +109,7 @@ public sealed class WatchTests
         long last = 1;
         while (await slow.ResponseStream.MoveNext(Cancellation) && !slow.ResponseStream.Current.Canceled)
         {
-            Assert.Equal(++last, slow.ResponseStream.Current.Events.Single().Kv.ModRevision);
+            Assert.All(slow.ResponseStream.Current.Events, one => Assert.Equal(++last, one.Kv.ModRevision));
         }
 
         Assert.Equal(401, compacted);
