@@ -23,7 +23,9 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
     private readonly ILocalSiloDetails _silo;
     private readonly ClusterMembershipOptions _options;
     private readonly CancellationToken _stopping;
-    private volatile bool _hasFailedWhileStopping;
+
+    // The call that has failed or timed out during the stop, or a later read that tests the database.
+    private volatile Task _probe = Task.CompletedTask;
 
     /// <param name="application">Completed when the table has a silo that may host an application.</param>
     public PostgresMembershipTable(
@@ -118,7 +120,7 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
         return true;
     });
 
-    /// <summary>Runs work. A stopping server waits briefly for the database, and not at all after one failure: the other silos will detect its exit.</summary>
+    /// <summary>Runs work. A stopping server waits briefly for the database, and after a failure only once it responds again.</summary>
     private async Task<T> Run<T>(Func<PostgresSession, T> work)
     {
         if (!_stopping.IsCancellationRequested)
@@ -126,13 +128,25 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
             return await _database.Run(work);
         }
 
+        if (!_probe.IsCompletedSuccessfully)
+        {
+            if (_probe.IsCompleted)
+            {
+                _probe.Ignore();
+                _probe = _database.Run(session => Read(session, _silo.SiloAddress));
+            }
+
+            throw new TimeoutException("The database is unavailable.");
+        }
+
+        var call = _database.Run(work);
         try
         {
-            return _hasFailedWhileStopping ? throw new TimeoutException("The database is unavailable.") : await _database.Run(work).WaitAsync(TimeoutWhileStopping);
+            return await call.WaitAsync(TimeoutWhileStopping);
         }
         catch
         {
-            _hasFailedWhileStopping = true;
+            _probe = call;
             throw;
         }
     }

@@ -8,7 +8,10 @@ internal sealed class SharedSiloLifecycle(ILogger<SiloLifecycleSubject> logger, 
 {
     private const int MaxStatusAttempts = 20;
 
+    private static readonly TimeSpan StatusRetryDelay = TimeSpan.FromMilliseconds(100);
+
     private int _movedSteps;
+    private volatile bool _hasStopped;
 
     public override IDisposable Subscribe(string observerName, int stage, ILifecycleObserver observer)
     {
@@ -19,12 +22,52 @@ internal sealed class SharedSiloLifecycle(ILogger<SiloLifecycleSubject> logger, 
             return base.Subscribe(observerName, ApplicationLifecycle.StoreStage - 1, observer);
         }
 
-        var step = observerName == MembershipAgent ? new Step(observer.OnStart, token => UpdateStatus(observer, token)) : observer;
+        var step = (observerName, stage) switch
+        {
+            (MembershipAgent, ServiceLifecycleStage.BecomeActive) => new Step(observer.OnStart, token => AnnounceStop(observer, token)),
+            (MembershipAgent, _) => new Step(observer.OnStart, token => UpdateStatus(observer, token)),
+            _ => observer,
+        };
         return base.Subscribe(observerName, stage, step);
     }
 
     public override Task OnStart(CancellationToken cancellationToken) =>
         _movedSteps == 2 ? base.OnStart(cancellationToken) : throw OrleansInternals.Missing("the silo's own lifecycle steps");
+
+    public override async Task OnStop(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await base.OnStop(cancellationToken);
+        }
+        finally
+        {
+            _hasStopped = true;
+        }
+    }
+
+    // The stop continues if the table is unavailable. But while this silo is active, Orleans places grains here, and their calls fail.
+    private async Task AnnounceStop(ILifecycleObserver agent, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await UpdateStatus(agent, cancellationToken);
+        }
+        finally
+        {
+            RetryWhileActive(agent, cancellationToken).Ignore();
+        }
+    }
+
+    private async Task RetryWhileActive(ILifecycleObserver agent, CancellationToken cancellationToken)
+    {
+        var silos = services.GetRequiredService<ISiloStatusOracle>();
+        while (!_hasStopped && silos.CurrentStatus == SiloStatus.Active)
+        {
+            await UpdateStatus(agent, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(StatusRetryDelay, cancellationToken);
+        }
+    }
 
     // Silos that stop together conflict on the table's version. Orleans then sleeps for seconds, which the grains need for saving.
     // An attempt that is left asleep writes nothing, because the tables of a stopping silo allow it less time than that.

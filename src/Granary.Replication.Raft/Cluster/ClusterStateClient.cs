@@ -9,6 +9,9 @@ namespace Granary.Replication.Raft.Cluster;
 internal sealed class ClusterStateClient(
     RaftOptions options, RaftLeader raftLeader, PeerClient client, ClusterView view, LeaderContact contact, EngineLifetime lifetime)
 {
+    /// <summary>Whether this member is the leader, or has recently had a request from one.</summary>
+    public bool KnowsLeader => KnownLeader() is not null;
+
     private ClusterTimes Times => options.Times;
 
     /// <summary>Returns the current state.</summary>
@@ -95,17 +98,23 @@ internal sealed class ClusterStateClient(
     // A member to which no leader sends heartbeats, such as one that has just been added, has to ask all.
     private IEnumerable<ulong> Candidates()
     {
-        if (raftLeader.Won is not null)
+        if (KnownLeader() is { } leader)
         {
-            return [options.MemberId];
-        }
-
-        if (contact.LastRequest.IsWithin(Times.ElectionTimeout / 2) && contact.Leader is { HasResigned: false } leader)
-        {
-            return [leader.MemberId];
+            return [leader];
         }
 
         return view.Latest.Members.Where(other => other.Id != options.MemberId && !other.IsLearner).Select(static other => other.Id);
+    }
+
+    private ulong? KnownLeader()
+    {
+        if (raftLeader.Won is not null)
+        {
+            return options.MemberId;
+        }
+
+        var isRecent = contact.LastRequest.IsWithin(Times.ElectionTimeout / 2);
+        return isRecent && contact.Leader is { HasResigned: false } leader ? leader.MemberId : null;
     }
 
     private async Task<StateResult?> Invoke(ulong leader, PeerRequest request)

@@ -95,7 +95,7 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
 
     public Task UpdateIAmAlive(MembershipEntry entry) => Task.CompletedTask;
 
-    [LoggerMessage(33, LogLevel.Information, "The cluster has no leader, so this member stops without notifying the other silos.")]
+    [LoggerMessage(33, LogLevel.Information, "The cluster has no leader, so this member may stop without notifying the other silos.")]
     private static partial void LogLeavesSilently(ILogger logger);
 
     private static string Etag(int version) => version.ToString(CultureInfo.InvariantCulture);
@@ -164,13 +164,14 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         return isWritten;
     }
 
-    /// <summary>A stopping server waits briefly for a leader, and not at all after one failure: the other silos will detect its exit.</summary>
+    /// <summary>A stopping server waits briefly for a leader, and after one failure it tries only if it knows one.</summary>
     private async Task<T> Run<T>(Func<TimeSpan?, Task<T>> work)
     {
         var isStopping = _stopping.IsCancellationRequested;
         try
         {
-            return await work(!isStopping ? null : _hasFailedWhileStopping ? TimeSpan.Zero : TimeSpan.FromSeconds(1));
+            var stopTimeout = _hasFailedWhileStopping && !_state.KnowsLeader ? TimeSpan.Zero : TimeSpan.FromSeconds(1);
+            return await work(isStopping ? stopTimeout : null);
         }
         catch (EngineUnavailableException) when (isStopping)
         {
