@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Granary.Nemesis.Tests.Faults;
 using static Granary.Nemesis.Tests.Scenarios.Feature;
 
 namespace Granary.Nemesis.Tests.Scenarios;
@@ -39,7 +40,7 @@ internal sealed class MemberSettings(Scenario scenario, string directory)
         AddIf(IsOn(LeaseReads), "--leader-lease-reads");
         AddIf(IsOn(AutoCompaction), $"--auto-compaction-retention={Scenario.Retention.Seconds}s");
         AddIf(IsOn(RangeChurn), "--range-churn-interval=50ms");
-        AddIf(IsOn(UnequalSettings), "--store-memory-bytes=32MiB");
+        AddIf(IsOn(UnequalSettings) && !OverloadsSmallMemtables(), "--store-memory-bytes=32MiB");
         AddIf(IsOn(UnequalSettings), "--watch-stream-buffer-bytes=64KiB");
 
         // One slow reader can then hold the whole watch budget, and a large revision exceeds it.
@@ -80,6 +81,10 @@ internal sealed class MemberSettings(Scenario scenario, string directory)
         File.WriteAllText(privateFile, key.ExportECPrivateKeyPem());
         return $"jwt,sign-method=ES256,pub-key={publicFile},priv-key={privateFile},ttl=1h";
     }
+
+    // On a slow disk, a flush of 10 MiB takes two seconds. That is less than the overwrites need, and a follower cannot slow them down.
+    private bool OverloadsSmallMemtables() =>
+        scenario.Has(SteadyOverwrites) && (scenario.Has(Fault.AllDisksSlow) || scenario.Has(Fault.FollowerDiskSlow));
 
     private bool IsOn(Feature feature) => scenario.Has(feature) && (!scenario.Has(UnequalSettings) || _random.Next(2) == 0);
 
