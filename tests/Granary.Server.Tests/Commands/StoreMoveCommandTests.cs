@@ -48,7 +48,9 @@ public sealed class StoreMoveCommandTests : StoreCommandTest
     public async Task A_store_is_drained_rebalanced_and_recovered()
     {
         await Cluster.Found(1, Cancellation);
-        var host = await Cluster.AddHost(Cancellation);
+
+        // Repair could add the replica before the rebalancing does.
+        var host = await Cluster.AddHost(Cancellation, "--store-repair-delay=off");
         Expect(0, "2 of 3", await Create("a"));
         await Etcdctl("a", "put k kept");
 
