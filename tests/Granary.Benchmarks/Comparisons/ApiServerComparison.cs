@@ -36,6 +36,9 @@ internal sealed class ApiServerComparison(int rounds, TimeSpan duration, int mem
         results.Row(table, "API's p99, ms", "F1", Better.Less, static result => result.Latency.P99, isPrincipal: true);
         var (other, ours) = results.Other.Zip(results.Ours).MaxBy(static round => round.Second.Latency.P99 / round.First.Latency.P99);
         table.Row("— in the round with the highest ratio", "F1", Better.Less, other.Latency.P99, ours.Latency.P99);
+
+        // The updates do not wait for responses, so other load on the machine looks like a stall of the store.
+        table.Row("— CPU used outside the store in that round, %", "F0", Better.Neither, other.OtherCpuPercent, ours.OtherCpuPercent);
     }
 
     private static async Task Create(HttpClient api, CancellationToken cancellationToken)
@@ -110,11 +113,14 @@ internal sealed class ApiServerComparison(int rounds, TimeSpan duration, int mem
 
         var written = await ServerDisk.MachineWrittenMegabytes(cancellationToken);
         var cpu = CpuSeconds();
+        var machine = MachineSample.Now();
         var api = kubernetes.Http;
         var latency = await OpenLoop.Run(
             UpdatesPerSecond, elapsed => elapsed < duration, number => Update(api, number, cancellationToken), cancellationToken);
+        var used = TimeSpan.FromSeconds(CpuSeconds() - cpu);
         return new Result(
-            100 * (CpuSeconds() - cpu) / duration.TotalSeconds,
+            100 * used / duration,
+            100 * MachineSample.Now().ShareOfOthers(machine, used),
             store.Sum(static server => ProcessSample.AnonymousMegabytes(server.ProcessId)),
             store.Sum(static server => ProcessSample.PeakRssMegabytes(server.ProcessId)),
             (await ServerDisk.MachineWrittenMegabytes(cancellationToken) - written) / duration.TotalSeconds,
@@ -124,5 +130,10 @@ internal sealed class ApiServerComparison(int rounds, TimeSpan duration, int mem
     }
 
     private sealed record Result(
-        double CpuPercent, double AnonymousMegabytes, double RssMegabytes, double WrittenMegabytesPerSecond, Percentiles Latency);
+        double CpuPercent,
+        double OtherCpuPercent,
+        double AnonymousMegabytes,
+        double RssMegabytes,
+        double WrittenMegabytesPerSecond,
+        Percentiles Latency);
 }
