@@ -56,7 +56,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         _replica = replica;
         _writers = writers;
         _writer = writers.Own(_key);
-        _latches = new LatchQueue(_key, latches, options.LatchCheckInterval);
+        _latches = new LatchQueue(latches, options.LatchCheckInterval);
         _bulkDeletions = new BulkDeletionQueue(replica, options.MaxBatchChanges, PumpIfIdle);
         _committer = new BatchCommitter(KeyRangeGrainKey.Term(_key), [KeyRangeGrainKey.Range(_key)], replica, log, options, metrics)
         {

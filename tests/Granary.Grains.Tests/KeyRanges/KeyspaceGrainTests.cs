@@ -76,60 +76,6 @@ public sealed class KeyspaceGrainTests
         await second.Release(held[1]);
     }
 
-    [Theory]
-    [InlineData("its latch")]
-    [InlineData("a cancellation")]
-    [InlineData("another latch")]
-    public async Task An_announced_range_starts_no_batch_until(string end)
-    {
-        await using var silos = await TwoSilos.Start(options: new KeyRangeOptions { LatchLifetime = LongLatch });
-        await Split(silos, "t");
-        var (_, second) = await Split(silos, "m");
-        var lastKey = KeyRangeGrainKey.Of(TwoSilos.Term, silos.Leader.GetRequiredService<Replica>().State.Ranges!.IdAt(2));
-        var last = silos.Grains.GetGrain<IKeyRangeGrain>(lastKey);
-        var held = await Latch(silos, second);
-        var deletion = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("z") };
-        using var deadline = new CancellationTokenSource();
-        var deleting = Keyspace(silos).DeleteRange(deletion, Caller.Server, null, deadline.Token).AsTask();
-        await TwoSilos.WaitUntil("the latch has a range", () => silos.Leader.GetRequiredService<LatchTable>().IsAnnounced(lastKey));
-
-        using var queued = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().Queued);
-        var put = last.Put(new PutRequest { Key = ByteString.CopyFromUtf8("x") }, Caller.Server, Cancellation).AsTask();
-        await TwoSilos.WaitUntil("the put has arrived", () => queued.Value == 1 || put.IsCompleted);
-        if (end == "a cancellation")
-        {
-            await CancelWhileLatching(silos, deleting, deadline, latches: 2);
-            Assert.False(put.IsCompleted);
-        }
-        else if (end == "another latch")
-        {
-            var other = await Latch(silos, last).WaitAsync(TwoSilos.Timeout, Cancellation);
-            Assert.False(put.IsCompleted);
-            await last.Release(other);
-            await put.WaitAsync(TwoSilos.Timeout, Cancellation);
-        }
-
-        await second.Release(held);
-
-        await put.WaitAsync(TwoSilos.Timeout, Cancellation);
-        await Task.WhenAny(deleting).WaitAsync(TwoSilos.Timeout, Cancellation);
-        Assert.Equal(end == "another latch" ? [] : ["x"], await silos.Keys());
-    }
-
-    [Fact]
-    public void An_announcement_ends_at_the_deadline_of_its_latch()
-    {
-        var time = new FakeTimeProvider();
-        var latches = new LatchTable(time);
-        latches.Announce(latches.Open(LongLatch), new HashSet<string> { "announced" });
-        Assert.True(latches.IsAnnounced("announced"));
-        Assert.False(latches.IsAnnounced("other"));
-
-        time.Advance(LongLatch);
-
-        Assert.False(latches.IsAnnounced("announced"));
-    }
-
     [Fact]
     public async Task A_compaction_outlasts_the_response_timeout_of_other_calls()
     {
@@ -171,9 +117,9 @@ public sealed class KeyspaceGrainTests
         return id;
     }
 
-    private static async Task<(IKeyRangeGrain, IKeyRangeGrain)> Split(TwoSilos silos, string key = "m")
+    private static async Task<(IKeyRangeGrain, IKeyRangeGrain)> Split(TwoSilos silos)
     {
-        var split = new RangeChange(ByteString.CopyFromUtf8(key), IsSplit: true, IsAutomatic: false);
+        var split = new RangeChange(ByteString.CopyFromUtf8("m"), IsSplit: true, IsAutomatic: false);
         await silos.Log.Administer(new RangeChangeRecord(split), Caller.Server);
         var map = silos.Leader.GetRequiredService<Replica>().State.Ranges!;
         return (RangeAt(0), RangeAt(1));

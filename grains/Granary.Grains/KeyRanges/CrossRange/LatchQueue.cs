@@ -1,27 +1,21 @@
-using Granary.Replication;
-
 namespace Granary.Grains.KeyRanges.CrossRange;
 
 /// <summary>The FIFO queue of latch requests for one range. Only the range's grain uses it, on its scheduler.</summary>
-/// <param name="range">The range's grain key.</param>
 /// <param name="latches">Determines which latches have expired.</param>
 /// <param name="checkInterval">How often to check for expiry.</param>
-internal sealed class LatchQueue(string range, LatchTable latches, TimeSpan checkInterval)
+internal sealed class LatchQueue(LatchTable latches, TimeSpan checkInterval)
 {
     // The first request is the holder once _isHeld is set.
     private readonly Queue<Request> _requests = new();
-    private readonly Signal _entered = new();
     private bool _isHeld;
 
-    /// <summary>Whether no latch has requested or announced the range.</summary>
-    public bool IsEmpty => _requests.Count == 0 && !latches.IsAnnounced(range);
+    public bool IsEmpty => _requests.Count == 0;
 
     /// <summary>Waits until the range is paused for a latch.</summary>
     public Task Enter(Guid latch, CancellationToken cancellationToken)
     {
         var request = new Request(latch, cancellationToken);
         _requests.Enqueue(request);
-        _entered.Notify();
         return request.Granted.Task;
     }
 
@@ -39,16 +33,6 @@ internal sealed class LatchQueue(string range, LatchTable latches, TimeSpan chec
     /// <summary>Grants the range to the first in the queue, and waits until it is released or expires.</summary>
     public async Task GrantNext()
     {
-        while (_requests.Count == 0)
-        {
-            if (!latches.IsAnnounced(range))
-            {
-                return;
-            }
-
-            await UntilNextCheck(_entered.Next);
-        }
-
         var holder = _requests.Peek();
         if (holder.CancellationToken.IsCancellationRequested)
         {
@@ -61,7 +45,7 @@ internal sealed class LatchQueue(string range, LatchTable latches, TimeSpan chec
         holder.Granted.TrySetResult();
         while (true)
         {
-            await UntilNextCheck(holder.Released.Task);
+            await holder.Released.Task.WaitAsync(checkInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             if (holder.Released.Task.IsCompleted)
             {
                 return;
@@ -90,9 +74,6 @@ internal sealed class LatchQueue(string range, LatchTable latches, TimeSpan chec
             _requests.Enqueue(holder);
         }
     }
-
-    private async Task UntilNextCheck(Task awaited) => await awaited.WaitAsync(checkInterval)
-        .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
     private sealed class Request(Guid id, CancellationToken cancellationToken)
     {

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Collections.Immutable;
 
 namespace Granary.Grains.KeyRanges.CrossRange;
 
@@ -10,9 +9,6 @@ namespace Granary.Grains.KeyRanges.CrossRange;
 internal sealed class LatchTable(TimeProvider time)
 {
     private readonly ConcurrentDictionary<Guid, Latch> _latches = new();
-
-    // Every range reads this before each batch, and it is nearly always empty.
-    private ImmutableDictionary<Guid, IReadOnlySet<string>> _announced = ImmutableDictionary<Guid, IReadOnlySet<string>>.Empty;
 
     public int Count => _latches.Count;
 
@@ -26,24 +22,6 @@ internal sealed class LatchTable(TimeProvider time)
     /// <summary>Called by the holder after each range that it gets, so that the lifetime bounds each wait and not their sum.</summary>
     public void Extend(Guid id, TimeSpan lifetime) => _latches[id].Deadline = After(lifetime);
 
-    /// <summary>Called by the holder, with the grain keys of the ranges that it has yet to latch.</summary>
-    public void Announce(Guid id, IReadOnlySet<string> ranges) =>
-        ImmutableInterlocked.Update(ref _announced, all => all.SetItem(id, ranges));
-
-    /// <summary>Whether a latch that is neither pinned nor past its deadline has announced the range with this grain key.</summary>
-    public bool IsAnnounced(string range)
-    {
-        foreach (var (id, ranges) in Volatile.Read(ref _announced))
-        {
-            if (ranges.Contains(range) && _latches.TryGetValue(id, out var latch) && latch.IsOpen && time.GetTimestamp() < latch.Deadline)
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
-
     /// <summary>Called by the holder: returns whether it still has its ranges. If so, the latch can no longer expire.</summary>
     public bool TryPin(Guid id) => _latches.TryGetValue(id, out var latch) && latch.TryLeave(Latch.Pinned);
 
@@ -51,11 +29,7 @@ internal sealed class LatchTable(TimeProvider time)
     public bool TryExpire(Guid id) =>
         !_latches.TryGetValue(id, out var latch) || (time.GetTimestamp() >= latch.Deadline && latch.TryLeave(Latch.Expired));
 
-    public void Close(Guid id)
-    {
-        _latches.TryRemove(id, out _);
-        ImmutableInterlocked.TryRemove(ref _announced, id, out _);
-    }
+    public void Close(Guid id) => _latches.TryRemove(id, out _);
 
     private long After(TimeSpan lifetime) => time.GetTimestamp() + (long)(lifetime.TotalSeconds * time.TimestampFrequency);
 
@@ -67,8 +41,6 @@ internal sealed class LatchTable(TimeProvider time)
         private int _state;
 
         public long Deadline { get; set; }
-
-        public bool IsOpen => Volatile.Read(ref _state) == 0;
 
         public bool TryLeave(int state) =>
             Interlocked.CompareExchange(ref _state, state, 0) == 0 || Volatile.Read(ref _state) == Expired && state == Expired;

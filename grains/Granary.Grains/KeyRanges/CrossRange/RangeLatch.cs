@@ -28,7 +28,6 @@ internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory g
     public async Task Acquire(Func<ReplicaView, IEnumerable<int>> needed, Func<bool>? isAbandoned = null)
     {
         RangeMap? map = null;
-        RangeMap? announced = null;
         Queue<int> remaining = [];
         ByteString? lastStart = null;
         while (true)
@@ -52,13 +51,6 @@ internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory g
             }
 
             var range = map!.IdAt(next);
-            if (_held.Count > 0 && remaining.Count > 0 && !ReferenceEquals(announced, map))
-            {
-                // The later ranges then finish their batches concurrently. Otherwise the first would be blocked for a commit of each.
-                latches.Announce(_id, remaining.Select(map.IdAt).Select(later => KeyRangeGrainKey.Of(term, later)).ToHashSet());
-                announced = map;
-            }
-
             _held.Add(range);
             await GrainOf(range).Latch(_id, CancellationToken.None);
             latches.Extend(_id, lifetime);
