@@ -82,7 +82,7 @@ internal sealed class MemberSettings(Scenario scenario, string directory)
         return $"jwt,sign-method=ES256,pub-key={publicFile},priv-key={privateFile},ttl=1h";
     }
 
-    // On a slow disk, a flush of 10 MiB takes two seconds. That is less than the overwrites need, and a follower cannot slow them down.
+    // With small memtables on a slow disk, a follower falls behind the overwrites, and the leader does not wait for it.
     private bool OverloadsSmallMemtables() =>
         scenario.Has(SteadyOverwrites) && (scenario.Has(Fault.AllDisksSlow) || scenario.Has(Fault.FollowerDiskSlow));
 

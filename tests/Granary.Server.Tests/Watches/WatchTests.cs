@@ -109,6 +109,7 @@ public sealed class WatchTests
         long last = 1;
         while (await slow.ResponseStream.MoveNext(Cancellation) && !slow.ResponseStream.Current.Canceled)
         {
+            Assert.NotEmpty(slow.ResponseStream.Current.Events);
             Assert.All(slow.ResponseStream.Current.Events, one => Assert.Equal(++last, one.Kv.ModRevision));
         }
 
