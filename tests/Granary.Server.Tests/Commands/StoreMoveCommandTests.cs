@@ -48,9 +48,7 @@ public sealed class StoreMoveCommandTests : StoreCommandTest
     public async Task A_store_is_drained_rebalanced_and_recovered()
     {
         await Cluster.Found(1, Cancellation);
-
-        // Repair could add the replica before the rebalancing does.
-        var host = await Cluster.AddHost(Cancellation, "--store-repair-delay=off");
+        var host = await Cluster.AddHost(Cancellation);
         Expect(0, "2 of 3", await Create("a"));
         await Etcdctl("a", "put k kept");
 
