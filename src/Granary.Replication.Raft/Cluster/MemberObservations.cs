@@ -49,6 +49,13 @@ internal sealed class MemberObservations
     /// <summary>Whether a store could continue with only these replicas.</summary>
     public bool Suffice(IEnumerable<ReplicaRow> replicas) => replicas.Sum(replica => IsReliable(replica) ? 1 : -1) > 0;
 
+    /// <summary>Whether the planned replicas suffice now. One that lost its vote while it was down counts once it votes again.</summary>
+    public bool CanPlannedTakeOver(StoreRow store)
+    {
+        var voters = VotersOf(store) ?? store.Planned();
+        return store.Planned().Sum(replica => IsReliable(replica) && voters.Contains(replica) ? 1 : -1) > 0;
+    }
+
     /// <summary>Whether a store can commit. If it has a leader, it may owe that to a replica that is joining or leaving.</summary>
     public bool HasQuorum(StoreRow store)
     {

@@ -1,3 +1,5 @@
+using Granary.Replication.Raft.Wire;
+
 namespace Granary.Replication.Raft.Cluster;
 
 /// <summary>Orders the changes of Raft's voters so that the quorum never depends on a member that has just got its vote.</summary>
@@ -37,5 +39,13 @@ internal static class VoteOrder
         var hasSpareVoter = running > (voters.Count + 1) / 2;
         var isOnlySuccessor = members.Count == 2;
         return failed ?? (hasSpareVoter || candidates.Count > 1 || isOnlySuccessor ? candidates[0] : null);
+    }
+
+    /// <summary>Whether a replica may be removed. The remaining voters need a quorum even if one that is still joining fails.</summary>
+    /// <param name="running">Those of the remaining voters that respond.</param>
+    public static bool AllowsRemoval(StoreRow store, int remaining, IReadOnlyCollection<ulong> running)
+    {
+        var isOneJoining = running.Any(id => store.Find(id) is { Phase: ReplicaPhase.Joining });
+        return running.Count - (isOneJoining ? 1 : 0) > remaining / 2;
     }
 }

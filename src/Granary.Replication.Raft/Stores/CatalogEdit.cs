@@ -148,7 +148,7 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
             var joining = store.Replicas.Where(static replica => replica.Phase == ReplicaPhase.Joining).ToList();
             var serving = store.Replicas.Count(static replica => replica.Phase == ReplicaPhase.Serving);
             store.IsReady |= serving > joining.Count && !joining.Exists(replica => observed.IsUp(replica.Host));
-            if (joining.Count > 0 || (serving > 0 && !observed.Suffice(store.Planned())))
+            if (joining.Count > 0 || (serving > 0 && !observed.CanPlannedTakeOver(store)))
             {
                 continue;
             }

@@ -45,7 +45,7 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
 
         foreach (var replica in isLeader ? leaving : [])
         {
-            if (await TryRemove(replica.Id, cancellationToken))
+            if (await TryRemove(store, replica.Id, cancellationToken))
             {
                 await catalog.Change(edit => Drop(edit, replica.Id), cancellationToken);
             }
@@ -72,7 +72,7 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
     }
 
     // Returns true once the removal is committed.
-    private async Task<bool> TryRemove(ulong id, CancellationToken cancellationToken)
+    private async Task<bool> TryRemove(StoreRow store, ulong id, CancellationToken cancellationToken)
     {
         // A replica needs the log to complete its last calls.
         if (_member.View.Known.Find(id) is { IsLeaving: false } && await HasClients(id, cancellationToken))
@@ -85,7 +85,7 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
             if (next.Find(id) is { } row)
             {
                 // One at a time, because the check holds only for the next configuration.
-                row.IsLeaving |= !next.Members.Any(static other => other.IsLeaving) && KeepsQuorum(current, id);
+                row.IsLeaving |= !next.Members.Any(static other => other.IsLeaving) && KeepsQuorum(store, current, id);
             }
             else if (!next.Removed.Contains(id))
             {
@@ -96,10 +96,10 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
         return (await change.WaitAsync(cancellationToken)).Removed.Contains(id);
     }
 
-    private static bool KeepsQuorum(StateResult current, ulong leaving)
+    private static bool KeepsQuorum(StoreRow store, StateResult current, ulong leaving)
     {
         var remaining = current.Voters.Where(id => id != leaving && current.Cluster.Find(id) is { IsLeaving: false }).ToList();
-        return remaining.Count(current.Active.Contains) > remaining.Count / 2;
+        return VoteOrder.AllowsRemoval(store, remaining.Count, remaining.FindAll(current.Active.Contains));
     }
 
     private async Task<bool> HasClients(ulong id, CancellationToken cancellationToken) => id == _member.Id

@@ -149,12 +149,12 @@ internal sealed class StoreDiagnosis(ClusterState state, StoreRow store, MemberO
     // Whether the joining replicas would get no vote even if all had caught up.
     private bool IsVoteWithheld()
     {
-        if (observed.VotersOf(store) is not { } voters || !store.ExpectedVoters().Except(voters).Any())
+        if (observed.VotersOf(store) is not { } voters || !store.Planned().Except(voters).Any())
         {
             return false;
         }
 
-        var holders = voters.Union(store.ExpectedVoters())
+        var holders = voters.Union(store.Planned())
             .Select(replica => new VoteHolder(replica.Id, voters.Contains(replica), observed.IsReliable(replica), replica.IsDispensable()));
         return VoteOrder.Next([.. holders]) is null;
     }

@@ -152,10 +152,14 @@ public sealed class FleetHistoryTests
 
     private void CheckCopies(StoreRow store)
     {
-        var voters = _fleet.VotersOf(store);
+        // A recovery makes its replica the only voter, whether or not that had a vote.
+        var voters = store.IsForced ? [.. store.Voters()] : _fleet.VotersOf(store);
         var kept = voters.FindAll(replica => _fleet.State.Find(replica.Host) is not null);
         Assert.True(2 * kept.Count > voters.Count);
-        Assert.Contains(kept, StoreRows.ServesClients);
+        Assert.True(kept.TrueForAll(_fleet.HasLoaded));
+
+        // A replaced replica loses its vote while it is down, so the one that serves clients need not be a voter.
+        Assert.Contains(store.Voters(), replica => _fleet.State.Find(replica.Host) is not null);
         Assert.Distinct(store.Replicas.Where(static one => one.Phase != ReplicaPhase.Leaving).Select(static one => one.Host));
         Assert.True(store.PlannedOn(store.LeaderHost) is not null || _fleet.State.Removed.Contains(store.LeaderHost));
     }

@@ -90,6 +90,8 @@ internal sealed class SimulatedFleet
 
     public List<ReplicaRow> VotersOf(StoreRow store) => [.. store.Replicas.Where(replica => _voting.Contains(replica.Id))];
 
+    public bool HasLoaded(ReplicaRow replica) => _loaded.Contains(replica.Id);
+
     public bool Runs(ReplicaRow replica) =>
         State.Find(replica.Host) is not null && !Down.ContainsKey(replica.Host) && !Damaged.Contains(replica.Id);
 
@@ -132,6 +134,12 @@ internal sealed class SimulatedFleet
 
     private bool AreQuorum(List<ReplicaRow> voters) => 2 * voters.Count(Runs) > voters.Count;
 
+    private bool MayRemove(StoreRow store, ReplicaRow leaving)
+    {
+        var remaining = VotersOf(store).FindAll(voter => voter.Id != leaving.Id);
+        return VoteOrder.AllowsRemoval(store, remaining.Count, [.. remaining.Where(Runs).Select(static voter => voter.Id)]);
+    }
+
     private void Step(StoreRow store, ReplicaRow replica)
     {
         if (store.IsForced && Runs(replica))
@@ -148,8 +156,7 @@ internal sealed class SimulatedFleet
             var isComplete = !_received.Add(replica.Id) && !_loaded.Add(replica.Id) && _voting.Contains(replica.Id);
             replica.Phase = isComplete ? ReplicaPhase.Serving : ReplicaPhase.Joining;
         }
-        else if (replica.Phase == ReplicaPhase.Leaving && HasQuorum(store) && AreQuorum([.. VotersOf(store).Except([replica])])
-            && !_voting.Remove(replica.Id))
+        else if (replica.Phase == ReplicaPhase.Leaving && HasQuorum(store) && MayRemove(store, replica) && !_voting.Remove(replica.Id))
         {
             store.Replicas.Remove(replica);
         }

@@ -116,6 +116,53 @@ public sealed class StorePlacementTests
     }
 
     [Fact]
+    public void Replaced_replicas_stay_until_the_remaining_one_has_its_vote_back()
+    {
+        _fleet.AddMembers(3);
+        _fleet.CreateStores(1, replicas: 3);
+        var returned = _fleet.First.ReplicaOn(3)!;
+        _fleet.Distort = (_, report) => report.Voters.Remove(returned.Id);
+
+        _fleet.Edit(static edit => edit.Resize(edit.Store("s0"), 1));
+        Assert.Equal([returned], _fleet.First.Planned());
+        Assert.Equal(3, _fleet.First.Voters().Count());
+
+        _fleet.Distort = null;
+        _fleet.Settle();
+        Assert.Equal([returned], _fleet.First.Replicas);
+    }
+
+    [Fact]
+    public void A_leaving_replica_keeps_its_vote_while_the_quorum_would_depend_on_a_joining_one()
+    {
+        _fleet.AddMembers(4);
+        _fleet.CreateStores(1, replicas: 1);
+        _fleet.Edit(static edit => edit.Resize(edit.Store("s0"), 3));
+        Array.ForEach<ulong>([2, 2, 2, 3, 3, 3, 1], _fleet.Step);
+        _fleet.Move("s0", "m2", "m4");
+
+        _fleet.Step(2);
+        Assert.Equal(3, _fleet.VotersOf(_fleet.First).Count);
+
+        _fleet.Settle();
+        Assert.Null(_fleet.First.ReplicaOn(2));
+    }
+
+    [Fact]
+    public void A_creation_is_reported_as_blocked_while_its_last_replica_can_get_no_vote()
+    {
+        _fleet.AddMembers(4);
+        _fleet.Create(replicas: 5, founderHost: 1);
+        Array.ForEach<ulong>([2, 2, 2, 3, 3, 3, 1, 2, 3], _fleet.Step);
+        _fleet.Down[3] = TimeSpan.Zero;
+
+        _fleet.Settle();
+
+        Assert.False(_fleet.First.IsReady);
+        Assert.True(_fleet.Health.Single().Condition.Blocked);
+    }
+
+    [Fact]
     public void A_store_without_a_quorum_does_not_hold_up_the_drain_of_the_others()
     {
         _fleet.AddMembers(3);
