@@ -149,10 +149,13 @@ public sealed class DeploymentTests
         await shop.Server.StartAgain(Cancellation);
     }
 
+    private static void Report(IReadOnlyCollection<string> errors) =>
+        TestContext.Current.TestOutputHelper?.WriteLine($"{errors.Count} calls failed. {string.Join('\n', errors)}");
+
     // With any store, Orleans can fail the call that a grain has in flight while it moves, or briefly activate the grain twice.
     private static void AssertStoreFailedNoCall(IReadOnlyCollection<string> errors)
     {
-        TestContext.Current.TestOutputHelper?.WriteLine($"{errors.Count} calls failed. {string.Join('\n', errors)}");
+        Report(errors);
         Assert.All(errors, static error => Assert.Matches("^(SiloUnavailable|OrleansMessageRejection|InconsistentState)Exception", error));
         Assert.InRange(errors.Count, 0, ShopLedger.Customers);
     }
@@ -206,11 +209,11 @@ public sealed class DeploymentTests
     private async Task Kill(ShopInstance shop)
     {
         await _ledger.PublishBurst(shop);
-        await _ledger.Serve(Other(shop), async () =>
+        Report(await _ledger.Serve(Other(shop), async () =>
         {
             await shop.Server.Kill(Cancellation);
             await shop.Server.StartAgain(Cancellation);
-        });
+        }));
         _ledger.RecordExit(shop, isClean: false);
     }
 

@@ -4,6 +4,7 @@ using Granary.Server;
 using Granary.Streams;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans.Configuration;
 
 namespace Granary.TestShop;
 
@@ -40,6 +41,9 @@ public static class Shop
     private static void ConfigureProcess(ISiloBuilder silo)
     {
         silo.AddShop();
+
+        // Orleans' default, as with UseGranary(). Only this timeout ends a call that was forwarded to a silo that is then killed.
+        silo.Configure<SiloMessagingOptions>(static messaging => messaging.ResponseTimeout = TimeSpan.FromSeconds(30));
         var url = Environment.GetEnvironmentVariable("SHOP_URL") ?? throw new InvalidOperationException("Set SHOP_URL.");
         var drain = Seconds("SHOP_DRAIN_SECONDS") ?? TimeSpan.Zero;
         silo.Services.AddHostedService(services => new ShopEndpoint(url, drain, services.GetRequiredService<IGrainFactory>()));
