@@ -94,7 +94,17 @@ internal sealed class ExampleProject : IDisposable
         _ => "Microsoft.NET.Sdk",
     };
 
-    private static string VersionOf(string package) => package.StartsWith("Granary.", StringComparison.Ordinal) ? PackageFeed.Version
-        : XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props")).Descendants("PackageVersion")
-            .Single(pin => pin.Attribute("Include")!.Value == package).Attribute("Version")!.Value;
+    private static string VersionOf(string package)
+    {
+        if (package.StartsWith("Granary.", StringComparison.Ordinal))
+        {
+            return PackageFeed.Version;
+        }
+
+        var pins = XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props"));
+        var pin = pins.Descendants("PackageVersion").Single(one => one.Attribute("Include")!.Value == package);
+        var version = pin.Attribute("Version")!.Value;
+        var isProperty = version.StartsWith("$(", StringComparison.Ordinal);
+        return isProperty ? pins.Descendants(version[2..^1]).Single().Value : version;
+    }
 }

@@ -49,7 +49,10 @@ public sealed class StoreMoveCommandTests : StoreCommandTest
     {
         await Cluster.Found(1, Cancellation);
         var host = await Cluster.AddHost(Cancellation);
-        Expect(0, "2 of 3", await Create("a"));
+
+        // Repair would add the missing replica before the command does.
+        var third = await Cluster.AddHost(Cancellation, "--store-repair-delay=off");
+        Expect(0, "3 of 3", await Create("a"));
         await Etcdctl("a", "put k kept");
 
         Expect(1, "pass --reduce", await Store($"drain {host.MemberName}"));
@@ -57,12 +60,14 @@ public sealed class StoreMoveCommandTests : StoreCommandTest
         Expect(0, "up, drained", await Store("list"));
         Expect(0, "can get replicas again", await Store($"drain {host.MemberName} --undo"));
         Expect(0, $"a: add a replica on {host.MemberName}", await Store("rebalance --dry-run"));
-        Assert.Single((await StatusOf("a")).Replicas);
-        Expect(0, "a: it has 2 of 3 replicas", await Store("rebalance"));
+        Assert.Equal(2, (await StatusOf("a")).Replicas.Count);
+        Expect(0, $"a: add a replica on {host.MemberName}", await Store("rebalance"));
+        Assert.Equal(3, (await StatusOf("a")).Replicas.Count);
 
         var recover = $"recover a --from {First.MemberName}";
         Expect(1, "has a quorum", await Store(recover, "--yes"));
         await host.Kill(Cancellation);
+        await third.Kill(Cancellation);
         await Cluster.Await("a", static status => status.Leader.Length == 0, Cancellation);
         Expect(1, $"`granary store {recover}`", await Store($"drain {host.MemberName} --reduce"));
         Expect(2, "pass --yes", await Store(recover));
