@@ -46,7 +46,8 @@ record_suite() {
   if [ "$code" = "$no_tests" ] && [ "$left" -gt 0 ]; then return; fi
 
   if [ "$code" != 0 ] || [ "${#options[@]}" -gt 0 ]; then cat "$work/$label.log"; fi
-  awk '/^failed / && ++found <= 3 { lines = 8 } lines-- > 0 { print substr($0, 1, 400) }' "$work/$label.log" >>"$work/failures"
+  awk '/^ +(at (System|Microsoft|Grpc)\.|--- End|----- Inner)/ { next }
+    /^failed / && ++found <= 3 { lines = 12 } lines-- > 0 { print substr($0, 1, 400) }' "$work/$label.log" >>"$work/failures"
   if [ "$code" = "$no_tests" ] && [ "${#options[@]}" -gt 0 ]; then
     notes+=("$label: no test matches the options")
   elif [ "$code" = "$no_tests" ]; then

@@ -10,6 +10,8 @@ namespace Granary.Grains.Tests.Watches;
 /// <summary>A hub over a replica, two clients, and what they were sent.</summary>
 internal sealed class HubWorld : IDisposable
 {
+    private const int MaxPasses = 20_000;
+
     private readonly ReplicatedModel _store;
     private readonly WatchHub _hub;
     private readonly PhysicalCompaction _compaction;
@@ -121,6 +123,7 @@ internal sealed class HubWorld : IDisposable
         // One more commit, so that a gap at the end is seen.
         _store.Write(new PutRequest { Key = ByteString.CopyFromUtf8("settled") });
         Deliver(int.MaxValue, 0);
+        var passes = 0;
         for (var idle = 0; idle < 2;)
         {
             idle++;
@@ -134,6 +137,7 @@ internal sealed class HubWorld : IDisposable
 
             while (_hub.FanOut.NextPass() is { } pass)
             {
+                Assert.True(++passes < MaxPasses, "The catch-up passes do not end.");
                 pass.Run(_store.Replica);
                 _hub.FanOut.Complete(pass);
                 pass.Dispose();
@@ -184,6 +188,7 @@ internal sealed class HubWorld : IDisposable
             if (SiloCommits.Read(_store.Replica, _cursor, count) is not { } commits)
             {
                 // After a compaction, the stream resumes at the oldest available revision.
+                Assert.True(_cursor < _store.Replica.State.CompactedRevision, $"Revision {_cursor} cannot be read.");
                 _cursor = _store.Replica.State.CompactedRevision;
                 continue;
             }
