@@ -15,9 +15,12 @@ namespace Granary.Grains.KeyRanges;
 /// completed from there. A grain call per write would cost as much as evaluating it. An idle grain is woken.
 /// </summary>
 internal sealed class LocalRangeWriter(
-    IKeyRangeGrain grain, IKeyspaceGrain keyspace, WriteQueue queue, Replica replica, ICommitLog log, ForwardedWrites forwarded,
-    KeyRangeMetrics metrics) : IRangeWriter
+    IKeyRangeGrain grain, IKeyspaceGrain keyspace, Func<IMessage, LocalRangeWriter?> soleWriterOf, WriteQueue queue, Replica replica,
+    ICommitLog log, ForwardedWrites forwarded, KeyRangeMetrics metrics) : IRangeWriter
 {
+    // A range's successor commits a write sooner than a latch does, but may be retired first too.
+    private const int MaxSuccessors = 2;
+
     private readonly GrainId _grainId = grain.GetGrainId();
     private volatile Action? _wakeActivation;
 
@@ -57,7 +60,8 @@ internal sealed class LocalRangeWriter(
     }
 
     private async ValueTask<T> Write<T>(
-        IMessage request, Caller caller, int sizeBytes, CancellationToken cancellationToken, Counter<long>? completed = null, ResponseReservation? reservation = null)
+        IMessage request, Caller caller, int sizeBytes, CancellationToken cancellationToken, Counter<long>? completed = null,
+        ResponseReservation? reservation = null, int successors = 0)
         where T : class, IMessage
     {
         forwarded.RejectDuplicate();
@@ -78,6 +82,15 @@ internal sealed class LocalRangeWriter(
         }
         catch (RetryException retry) when (retry.Reason != RetryReason.NoMemory)
         {
+            metrics.Rerouted.Add(1);
+
+            // The call has passed the check for duplicates, and would now fail it.
+            ForwardedWrites.Untag();
+            if (retry.Reason == RetryReason.RangesChanged && successors < MaxSuccessors && soleWriterOf(request) is { } successor)
+            {
+                return await successor.Write<T>(request, caller, sizeBytes, cancellationToken, completed, reservation, successors + 1);
+            }
+
             return (T)await PassOn(request, caller, reservation, cancellationToken);
         }
         finally
@@ -90,10 +103,6 @@ internal sealed class LocalRangeWriter(
     private async Task<IMessage> PassOn(
         IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
-        metrics.Rerouted.Add(1);
-
-        // The call has passed the check for duplicates, and would now fail it.
-        ForwardedWrites.Untag();
         return request switch
         {
             PutRequest put => await keyspace.Put(put, caller, cancellationToken),

@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
+using Google.Protobuf;
 using Granary.Grains.KeyRanges.Batches;
+using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Placement;
 using Granary.Grains.Usage;
 using Granary.Replication.Commits;
@@ -19,6 +21,13 @@ public sealed class RangeWriters(
 
     internal LocalRangeWriter Own(string key) => _writers.GetOrAdd(key, New);
 
+    /// <summary>The writer of the one range that a write needs now; null if it needs several.</summary>
+    internal LocalRangeWriter? SoleWriterOf(long term, IMessage request)
+    {
+        using var view = replica.View();
+        return RangesTouched.Sole(request, view) is { } range ? Own(KeyRangeGrainKey.Of(term, range)) : null;
+    }
+
     /// <summary>The activity of a range; null if it has had no writes.</summary>
     internal RangeActivity? ActivityOf(string key) => _writers.GetValueOrDefault(key)?.Activity;
 
@@ -34,6 +43,7 @@ public sealed class RangeWriters(
     private LocalRangeWriter New(string key) => new(
         grains.GetGrain<IKeyRangeGrain>(key),
         grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(KeyRangeGrainKey.Term(key))),
+        request => SoleWriterOf(KeyRangeGrainKey.Term(key), request),
         new WriteQueue(options.MaxQueuedRequests, options.MaxQueuedBytes, options.MaxBatchBytes, metrics),
         replica,
         log,

@@ -1,10 +1,8 @@
 using Granary.Grains.KeyRanges;
-using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Placement;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
-using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 
@@ -23,7 +21,8 @@ internal sealed class LeaseWrites(Replica replica, StoreGrainFactory grains, Ran
     private readonly Dictionary<long, Task<LeaseRevokeResponse>> _running = [];
 
     /// <summary>Grants a lease on behalf of a caller.</summary>
-    public async Task<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller) => await Writer(replica.State.Ranges!, 0).Grant(request, caller, CancellationToken.None);
+    public async Task<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller) =>
+        await writers.Of(KeyRangeGrainKey.Of(term, replica.State.Ranges!.IdAt(0))).Grant(request, caller, CancellationToken.None);
 
     /// <summary>
     /// Revokes a lease on behalf of a caller. The revocation is not shared, because this caller's permissions must not determine the outcome for others.
@@ -35,7 +34,7 @@ internal sealed class LeaseWrites(Replica replica, StoreGrainFactory grains, Ran
         try
         {
             var request = new LeaseRevokeRequest { ID = id };
-            var response = SoleWriter(id) is { } range
+            var response = writers.SoleWriterOf(term, request) is { } range
                 ? await range.Revoke(request, caller, CancellationToken.None)
                 : await grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(term)).Revoke(request, caller, CancellationToken.None);
             timers.Remove(lease);
@@ -106,15 +105,4 @@ internal sealed class LeaseWrites(Replica replica, StoreGrainFactory grains, Ran
             _running.Remove(id);
         }
     }
-
-    /// <summary>The writer of the one range in which a lease has keys; null if there are several.</summary>
-    private IRangeWriter? SoleWriter(long id)
-    {
-        using var view = replica.View();
-        var map = view.State.Ranges!;
-        int[] positions = map.Count == 1 ? [] : [.. RangesTouched.OfLease(id, view).Take(2)];
-        return positions.Length > 1 ? null : Writer(map, positions.FirstOrDefault());
-    }
-
-    private IRangeWriter Writer(RangeMap map, int position) => writers.Of(KeyRangeGrainKey.Of(term, map.IdAt(position)));
 }

@@ -37,24 +37,36 @@ public sealed class KeyspaceGrainTests
         Assert.Equal(["first", "last"], await silos.Keys());
     }
 
-    [Fact]
-    public async Task A_write_keeps_its_token_when_its_range_is_retired()
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(2, false)]
+    [InlineData(3, true)]
+    public async Task A_write_follows_its_retired_range_with_its_token_and_finally_takes_a_latch(int splits, bool takesLatch)
     {
         await using var silos = await TwoSilos.Start();
-        var held = await Latch(silos, silos.Range);
+        var range = silos.Range;
+        var held = await Latch(silos, range);
         using var queued = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().Queued);
+        using var rerouted = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().Rerouted);
         using var deadline = new CancellationTokenSource();
         var put = silos.Put("a", deadline.Token);
-        await TwoSilos.WaitUntil("the put is queued", () => queued.Value == 1);
-        var (first, _) = await Split(silos);
-        var next = await Latch(silos, first);
-        await silos.Range.Release(held);
+        for (var split = 0; split < splits; split++)
+        {
+            await AwaitQueued(split);
+            var (successor, _) = await Split(silos, $"{(char)('m' - split)}");
+            var next = await Latch(silos, successor);
+            await range.Release(held);
+            (range, held) = (successor, next);
+        }
 
-        await CancelWhileLatching(silos, put, deadline, latches: 3);
+        await (takesLatch ? Task.CompletedTask : AwaitQueued(splits));
+        await CancelWhileLatching(silos, put, deadline, latches: 1 + splits + (takesLatch ? 1 : 0));
 
-        await first.Release(next);
-        await silos.Put("last", Cancellation);
-        Assert.Equal(["last"], await silos.Keys());
+        await range.Release(held);
+        await silos.Put("b", Cancellation);
+        Assert.Equal(["b"], await silos.Keys());
+
+        Task AwaitQueued(int reroutes) => TwoSilos.WaitUntil("the put is queued", () => rerouted.Value == reroutes && queued.Value == 1);
     }
 
     [Fact]
@@ -117,9 +129,9 @@ public sealed class KeyspaceGrainTests
         return id;
     }
 
-    private static async Task<(IKeyRangeGrain, IKeyRangeGrain)> Split(TwoSilos silos)
+    private static async Task<(IKeyRangeGrain, IKeyRangeGrain)> Split(TwoSilos silos, string key = "m")
     {
-        var split = new RangeChange(ByteString.CopyFromUtf8("m"), IsSplit: true, IsAutomatic: false);
+        var split = new RangeChange(ByteString.CopyFromUtf8(key), IsSplit: true, IsAutomatic: false);
         await silos.Log.Administer(new RangeChangeRecord(split), Caller.Server);
         var map = silos.Leader.GetRequiredService<Replica>().State.Ranges!;
         return (RangeAt(0), RangeAt(1));

@@ -49,6 +49,20 @@ public static class RangesTouched
         }
     }
 
+    /// <summary>The one range that any write needs, which is the first if it has no key; null if it needs several.</summary>
+    internal static RangeId? Sole(IMessage request, ReplicaView view)
+    {
+        var map = view.State.Ranges!;
+        if (request is LeaseRevokeRequest revoke && map.Count > 1)
+        {
+            int[] positions = [.. OfLease(revoke.ID, view).Take(2)];
+            return positions.Length > 1 ? null : map.IdAt(positions.FirstOrDefault());
+        }
+
+        var (first, last) = Bounds(request, map);
+        return first == last ? map.IdAt(first) : null;
+    }
+
     /// <summary>The positions of the ranges in which a lease has keys, in order. It takes one seek for each.</summary>
     internal static IEnumerable<int> OfLease(long lease, ReplicaView view)
     {
