@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Hosting.Membership;
 using Granary.Orleans;
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Server.KeyStreams;
@@ -52,6 +53,7 @@ public static class GranarySiloExtensions
         SiloEndpoints.AddTo(services);
         SiloAdmission.AddTo(services);
         SiloExit.AddTo(services);
+        UnstoppedSilo.AddTo(services);
         GrainSeparation.KeepApplication(silo);
         Observability.AddTo(silo);
         KeyStreamComposition.AddTo(silo);

@@ -22,6 +22,7 @@ internal static class SiloComposition
         silo.Configure<SiloOptions>(one => one.SiloName = options.Name);
         silo.Services.AddSingleton<SiloFailure>();
         silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());
+        UnstoppedSilo.AddTo(silo.Services);
         network.ConfigureSilo(silo);
         StoreGrains.AddTo(silo.Services, store.Services);
 
