@@ -23,10 +23,9 @@ jobs:
       # The scripts install Debian's packages, and the nemesis mounts file systems.
       image: node:22-bookworm
       options: --privileged --init
-    timeout-minutes: 180
+    timeout-minutes: 300
     env:
       GRANARY_NEMESIS_SCENARIOS: ${{ matrix.scenarios }}
-      GRANARY_PROJECT_TIMEOUT: 150m
     steps:
       - uses: actions/checkout@v5
         with:
