@@ -36,7 +36,7 @@ internal sealed class MemberObservations
 
     public bool IsServing(ReplicaRow replica) => ReportOf(replica) is { IsOpen: true, IsLagging: false };
 
-    public bool HaveQuorum(IEnumerable<ReplicaRow> replicas) => replicas.Sum(replica => IsRunning(replica) ? 1 : -1) > 0;
+    public bool HaveQuorum(IEnumerable<ReplicaRow> replicas) => HoldsForMajority(replicas, IsRunning);
 
     /// <summary>Whether a plan may rely on a replica: it serves, or nothing is known that keeps it from joining.</summary>
     public bool IsReliable(ReplicaRow replica) => ReportOf(replica) switch
@@ -47,13 +47,13 @@ internal sealed class MemberObservations
     };
 
     /// <summary>Whether a store could continue with only these replicas.</summary>
-    public bool Suffice(IEnumerable<ReplicaRow> replicas) => replicas.Sum(replica => IsReliable(replica) ? 1 : -1) > 0;
+    public bool Suffice(IEnumerable<ReplicaRow> replicas) => HoldsForMajority(replicas, IsReliable);
 
     /// <summary>Whether the planned replicas suffice now. One that lost its vote while it was down counts once it votes again.</summary>
     public bool CanPlannedTakeOver(StoreRow store)
     {
         var voters = VotersOf(store) ?? store.Planned();
-        return store.Planned().Sum(replica => IsReliable(replica) && voters.Contains(replica) ? 1 : -1) > 0;
+        return HoldsForMajority(store.Planned(), replica => IsReliable(replica) && voters.Contains(replica));
     }
 
     /// <summary>Whether a store can commit. If it has a leader, it may owe that to a replica that is joining or leaving.</summary>
@@ -85,4 +85,7 @@ internal sealed class MemberObservations
     /// <summary>A deposed leader may not have noticed its successor, which has the later revision.</summary>
     public ReplicaRow? LeaderOf(StoreRow store) =>
         store.Replicas.Where(replica => ReportOf(replica) is { IsLeader: true }).MaxBy(replica => ReportOf(replica)!.Revision);
+
+    private static bool HoldsForMajority(IEnumerable<ReplicaRow> replicas, Func<ReplicaRow, bool> condition) =>
+        replicas.Sum(replica => condition(replica) ? 1 : -1) > 0;
 }
