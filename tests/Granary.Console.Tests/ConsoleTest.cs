@@ -5,6 +5,7 @@ namespace Granary.Console.Tests;
 
 /// <summary>
 /// One server and pages of its console. At the end, no page may have logged an error or a content security policy violation.
+/// A test that fails shows the server's log.
 /// </summary>
 public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 {
@@ -146,6 +147,11 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 
         if (_server is not null)
         {
+            if (TestContext.Current.TestState?.Result != TestResult.Passed)
+            {
+                TestContext.Current.TestOutputHelper?.WriteLine(_server.Log);
+            }
+
             await _server.DisposeAsync();
         }
 
