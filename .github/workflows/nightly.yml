@@ -26,6 +26,8 @@ jobs:
     timeout-minutes: 300
     env:
       GRANARY_NEMESIS_SCENARIOS: ${{ matrix.scenarios }}
+      # A scenario takes about a minute, so 150 could exceed a suite's default limit.
+      GRANARY_PROJECT_TIMEOUT: ${{ matrix.scenarios && '270m' }}
     steps:
       - uses: actions/checkout@v5
         with:
