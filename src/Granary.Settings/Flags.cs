@@ -48,7 +48,7 @@ internal static class Flags
                 (o, v) => o with { ListenClientHttpUrls = [.. FlagValues.List(v).Select(ListenUrl.Parse)] }),
             new("max-connections", "N",
                 "Maximum number of client connections. At the limit, connections that have sent no data are closed first " +
-                "(default: the open file limit minus 800; above 4096 files, minus about an eighth, and at most 16672).",
+                "(default: the open file limit, less a reserve for the store's files; for example, 57056 of 65536).",
                 (o, v) => o with { MaxConnections = FlagValues.PositiveInt(v) }, IsOwn: true),
             new("max-concurrent-streams", "N", "Maximum number of concurrent calls on one connection; 0 for no limit (default: 10000).",
                 (o, v) => o with { MaxConcurrentStreams = (uint)FlagValues.Limit(v, int.MaxValue) }),
