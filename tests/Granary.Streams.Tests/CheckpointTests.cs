@@ -25,13 +25,29 @@ public sealed class CheckpointTests
     public void A_checkpoint_overrides_neither_a_later_rewind_nor_a_future_start(long epoch, long start, long next) =>
         Assert.Equal(next, Checkpoint.Of(10, []).NextOf(Sample with { Epoch = epoch, Start = start }));
 
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(1, false)]
+    public async Task A_deletion_spares_the_checkpoint_of_a_subscription_that_its_writer_did_not_know(int knownAfter, bool isKept)
+    {
+        using var store = new TestStore(replicas: 1);
+        var checkpoints = new CheckpointStore(store, store.Replicas[0], NullLogger<CheckpointStore>.Instance);
+        var partition = PartitionId.OfExplicit(Sample.Grain);
+        var epoch = await new SubscriptionRegistry(store, NullLogger<SubscriptionRegistry>.Instance).Add(Sample, 2);
+        await checkpoints.Save([(partition, Checkpoint.Of(epoch + 1, []))], epoch + 1, TestContext.Current.CancellationToken);
+
+        await checkpoints.Save([(partition, null)], epoch + knownAfter, TestContext.Current.CancellationToken);
+
+        Assert.Equal(isKept, checkpoints.Exists(partition));
+    }
+
     [Fact]
     public async Task The_stored_format_is_stable()
     {
         using var store = new TestStore(replicas: 1);
         await new SubscriptionRegistry(store, NullLogger<SubscriptionRegistry>.Instance).Add(Sample, 2);
         await new CheckpointStore(store, store.Replicas[0], NullLogger<CheckpointStore>.Instance).Save(
-            [(PartitionId.OfExplicit(Sample.Grain), Checkpoint.Of(3, [new([1], 2)]))], TestContext.Current.CancellationToken);
+            [(PartitionId.OfExplicit(Sample.Grain), Checkpoint.Of(3, [new([1], 2)]))], 3, TestContext.Current.CancellationToken);
         Assert.Equal(
             """
             orleans/granary/streams/checkpoints/type/5

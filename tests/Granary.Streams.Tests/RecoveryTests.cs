@@ -185,6 +185,36 @@ public sealed class RecoveryTests : SiloTest
     }
 
     [Fact]
+    public async Task The_last_unsubscription_removes_the_checkpoint_while_its_emptied_key_still_exists()
+    {
+        await Start();
+        await Subscribe("g", "a/");
+        await Checkpointed(Store.Put("a/1"), lagging: 0, explicitPartitions: 1);
+
+        // This is the first of the two writes of UnsubscribeAsync.
+        Store.Put(Store.Read(ReservedKeys.Subscriptions).Single().Key.ToStringUtf8());
+
+        await Checkpointed(0, lagging: 0, explicitPartitions: 0);
+    }
+
+    [Fact]
+    public async Task A_checkpoint_that_outlives_its_deletion_is_deleted_again()
+    {
+        await Start();
+        await Subscribe("g", "a/");
+        await Checkpointed(Store.Put("a/1"), lagging: 0, explicitPartitions: 1);
+        var checkpoints = Store.Read(ReservedKeys.Checkpoints);
+        await In("g", static async grain => await (await StreamOf(grain, "a/").GetAllSubscriptionHandles()).Single().UnsubscribeAsync());
+        await Checkpointed(0, lagging: 0, explicitPartitions: 0);
+
+        // A previous owner of the partition can write this late.
+        var late = checkpoints.ExceptBy(Store.Read(ReservedKeys.Checkpoints).Select(static one => one.Key), static one => one.Key).Single();
+        Store.Put(late.Value.ToByteArray(), late.Key.ToStringUtf8());
+
+        await Checkpointed(0, lagging: 0, explicitPartitions: 0);
+    }
+
+    [Fact]
     public async Task A_damaged_checkpoint_causes_redelivery()
     {
         await Start();

@@ -210,20 +210,21 @@ internal sealed partial class DeliveryAgent(
     private async Task WriteCheckpoints(bool includeIdle, CancellationToken cancellationToken)
     {
         List<(Partition Partition, long Batches, Checkpoint? Checkpoint)> captured;
+        long revision;
         lock (_gate)
         {
-            var revision = _changes!.Progress.Pending;
+            revision = _changes!.Progress.Pending;
             captured = [.. _table.Owned.Select(partition => (partition, partition.Batches, partition.Capture(revision)))];
         }
 
         var due = captured.Where(one =>
             one.Batches != one.Partition.Stored.Batches || IsOutdated(one.Partition.Stored.Checkpoint, one.Checkpoint, includeIdle)
-            || (one.Checkpoint is not null && !checkpoints.Exists(one.Partition.Id)));
+            || checkpoints.Exists(one.Partition.Id) != (one.Checkpoint is not null));
         try
         {
             foreach (var chunk in due.Chunk(PartitionId.Count))
             {
-                await checkpoints.Save(chunk.Select(static one => (one.Partition.Id, one.Checkpoint)), cancellationToken);
+                await checkpoints.Save(chunk.Select(static one => (one.Partition.Id, one.Checkpoint)), revision, cancellationToken);
                 lock (_gate)
                 {
                     Array.ForEach(chunk, static one => one.Partition.Stored = (one.Checkpoint, one.Batches));

@@ -31,14 +31,18 @@ internal sealed partial class CheckpointStore(IStreamStore store, Replica replic
 
     public bool Exists(PartitionId partition) => Find(KeyOf(partition)) is not null;
 
-    /// <summary>Writes checkpoints in one txn. Null deletes a checkpoint, unless its partition has a subscription by then.</summary>
-    public Task Save(IEnumerable<(PartitionId Partition, Checkpoint? Checkpoint)> checkpoints, CancellationToken cancellationToken)
+    /// <summary>Writes checkpoints in one txn. Null deletes a checkpoint, unless its partition may have a subscription by then.</summary>
+    /// <param name="registryRevision">The caller knows all changes of the subscriptions before this revision.</param>
+    public Task Save(
+        IEnumerable<(PartitionId Partition, Checkpoint? Checkpoint)> checkpoints,
+        long registryRevision,
+        CancellationToken cancellationToken)
     {
         var request = new TxnRequest();
         foreach (var (partition, checkpoint) in checkpoints)
         {
             request.Success.Add(checkpoint is null
-                ? DeleteIfUnused(partition)
+                ? DeleteIfUnused(partition, registryRevision)
                 : Put(KeyOf(partition), JsonSerializer.SerializeToUtf8Bytes(checkpoint, RegistryJson.Default.Checkpoint)));
         }
 
@@ -61,11 +65,12 @@ internal sealed partial class CheckpointStore(IStreamStore store, Replica replic
     private static bool IsValid(Checkpoint checkpoint, long writtenAt) =>
         checkpoint.Next > 0 && checkpoint.Next <= writtenAt && checkpoint.Lagging.All(static one => one is { Id.Length: > 0, Next: > 0 });
 
-    private static RequestOp DeleteIfUnused(PartitionId partition) => new()
+    // A partition without subscriptions can still have keys: an unsubscription empties its key before it deletes it.
+    private static RequestOp DeleteIfUnused(PartitionId partition, long registryRevision) => new()
     {
         RequestTxn = new TxnRequest
         {
-            Compare = { IsMissing(ReservedKeys.Under(SubscriptionRegistry.PrefixOf(partition))) },
+            Compare = { IsOlderThan(ReservedKeys.Under(SubscriptionRegistry.PrefixOf(partition)), registryRevision) },
             Success = { Delete(KeyOf(partition)) },
         },
     };

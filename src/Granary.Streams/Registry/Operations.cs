@@ -12,6 +12,16 @@ internal static class Operations
     public static Compare IsMissing(KeyRange keys) =>
         new() { Key = keys.Start, RangeEnd = keys.End, Target = Compare.Types.CompareTarget.Create, CreateRevision = 0 };
 
+    /// <summary>Holds if each existing key was last written before the revision.</summary>
+    public static Compare IsOlderThan(KeyRange keys, long revision) => new()
+    {
+        Key = keys.Start,
+        RangeEnd = keys.End,
+        Target = Compare.Types.CompareTarget.Mod,
+        Result = Compare.Types.CompareResult.Less,
+        ModRevision = revision,
+    };
+
     public static RequestOp Get(KeyRange keys) => new() { RequestRange = new RangeRequest { Key = keys.Start, RangeEnd = keys.End } };
 
     public static RequestOp Put(KeyRange key, byte[] value) =>
