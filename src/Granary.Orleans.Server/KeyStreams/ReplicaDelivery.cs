@@ -43,10 +43,30 @@ internal sealed partial class ReplicaDelivery(
     // New implicit subscriptions start before a startup task or a grain of this silo can write.
     private async Task RecordStarts(CancellationToken cancellationToken)
     {
-        using var use = await store.Server!.TryUse(Timeout.InfiniteTimeSpan, cancellationToken);
-        foreach (var binding in use is null ? [] : bindings.All)
+        while (await store.Server!.TryUse(Timeout.InfiniteTimeSpan, cancellationToken) is { } use)
         {
-            await CheckpointsOf(use!.Value.Run).StartOf(binding, cancellationToken);
+            using (use)
+            {
+                try
+                {
+                    await RecordStarts(use.Run, cancellationToken);
+                    return;
+                }
+                catch (OperationCanceledException) when (use.Run.Ending.IsCancellationRequested)
+                {
+                    cancellationToken.ThrowIfCancellationRequested();
+                }
+            }
+        }
+    }
+
+    // The wait for a leader must not keep a server open that is being replaced.
+    private async Task RecordStarts(ServerRun run, CancellationToken cancellationToken)
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, run.Ending);
+        foreach (var binding in bindings.All)
+        {
+            await CheckpointsOf(run).StartOf(binding, ending.Token);
         }
     }
 
@@ -104,10 +124,11 @@ internal sealed partial class ReplicaDelivery(
             run.Services.GetRequiredService<CommitFanOut>(),
             run.Services.GetRequiredService<SubscriptionMetrics>());
         using var agent = ActivatorUtilities.CreateInstance<DeliveryAgent>(services, CheckpointsOf(run), delivery);
-        await agent.StartAsync(_stopping.Token);
+
+        // The token of the start also stops the agent.
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token, run.Ending);
+        await agent.StartAsync(ending.Token);
         run.Services.GetRequiredService<RunningAgent>().Agent = agent;
-        await Task.WhenAny(agent.ExecuteTask!, run.Ending);
-        await agent.StopAsync(CancellationToken.None);
         await agent.ExecuteTask!;
     }
 }

@@ -5,9 +5,9 @@ using Granary.Hosting.InProcess;
 namespace Granary.Orleans.Server.Stores;
 
 /// <summary>One server, between its start and its restart or stop. It stays open while it is in use, and is thread-safe.</summary>
-internal sealed class ServerRun(GranaryServer server, TimeSpan callTimeout)
+internal sealed class ServerRun(GranaryServer server, TimeSpan callTimeout) : IDisposable
 {
-    private readonly TaskCompletionSource _ending = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CancellationTokenSource _ending = new();
     private readonly TaskCompletionSource _unused = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The supervisor is one of them, until the end.
@@ -18,14 +18,14 @@ internal sealed class ServerRun(GranaryServer server, TimeSpan callTimeout)
     public ICalls Calls { get; } =
         new InProcessCalls(server.Services.GetRequiredService<InProcessAdapter>(), userName: null, callTimeout, TimeProvider.System);
 
-    /// <summary>Completes when the users must leave.</summary>
-    public Task Ending => _ending.Task;
+    /// <summary>Canceled when the users must leave.</summary>
+    public CancellationToken Ending => _ending.Token;
 
     /// <summary>Returns null if the run is ending.</summary>
     public Use? TryUse()
     {
         Interlocked.Increment(ref _users);
-        if (!Ending.IsCompleted)
+        if (!_ending.IsCancellationRequested)
         {
             return new Use(this);
         }
@@ -36,11 +36,13 @@ internal sealed class ServerRun(GranaryServer server, TimeSpan callTimeout)
 
     public async Task End()
     {
-        _ending.SetResult();
+        await _ending.CancelAsync();
         Leave();
         await Services.GetRequiredService<InProcessAdapter>().ApplicationCalls.LongRunning.EndAll();
         await _unused.Task;
     }
+
+    public void Dispose() => _ending.Dispose();
 
     private void Leave()
     {

@@ -78,7 +78,7 @@ internal sealed class SupervisedServer : IAsyncDisposable
     private async Task<bool> Supervise(GranaryServer started)
     {
         await using var server = started;
-        var run = new ServerRun(server, CallTimeout);
+        using var run = new ServerRun(server, CallTimeout);
         _current.SetResult(run);
         Task ended = server.Failed.WaitAsync(_stopping.Token);
         if (await Task.WhenAny(ended, _draining.Task) != ended)

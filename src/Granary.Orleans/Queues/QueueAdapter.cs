@@ -33,20 +33,19 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
 
     public Task<IQueueAdapter> CreateAdapter() => CreateAdapter(CancellationToken.None);
 
-    // Another number would map the streams to other queues, and so reorder or strand their items.
     public async Task<IQueueAdapter> CreateAdapter(CancellationToken cancellationToken)
     {
-        var key = services.Keys.QueueCount;
-        var count = _writers.Length.ToString(CultureInfo.InvariantCulture);
-        KeyValue? stored;
-        while ((stored = await services.Client.GetAsync(key, cancellationToken)) is null)
+        // An Orleans client's start does not wait for its gateway list without limit either.
+        if (host.GetService<ILocalSiloDetails>() is null)
         {
-            await services.Write(StoreWrite.Put(key, count) with { If = [When.IsMissing(key)] }, cancellationToken);
+            await RequireQueueCount(cancellationToken);
+        }
+        else
+        {
+            await StoreWait.Retry(() => RequireQueueCount(cancellationToken), services.Logger, cancellationToken);
         }
 
-        return stored.Value == count ? this : throw new OrleansConfigurationException(
-            $"GranaryQueueOptions.QueueCount of '{Name}' is {count}, but its streams are stored in {stored.Value} queues. " +
-            $"Use that number. To change it, let the queues drain, stop all silos and clients, and delete the key {key}.");
+        return this;
     }
 
     public IQueueAdapterCache GetQueueAdapterCache() => this;
@@ -92,4 +91,23 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
     public Task OnSubscriptionFailure(
         GuidId subscriptionId, string streamProviderName, StreamId streamIdentity, StreamSequenceToken? sequenceToken) =>
         Task.CompletedTask;
+
+    // Another number would map the streams to other queues, and so reorder or strand their items.
+    private async Task RequireQueueCount(CancellationToken cancellationToken)
+    {
+        var key = services.Keys.QueueCount;
+        var count = _writers.Length.ToString(CultureInfo.InvariantCulture);
+        KeyValue? stored;
+        while ((stored = await services.Client.GetAsync(key, cancellationToken)) is null)
+        {
+            await services.Write(StoreWrite.Put(key, count) with { If = [When.IsMissing(key)] }, cancellationToken);
+        }
+
+        if (stored.Value != count)
+        {
+            throw new OrleansConfigurationException(
+                $"GranaryQueueOptions.QueueCount of '{Name}' is {count}, but its streams are stored in {stored.Value} queues. " +
+                $"Use that number. To change it, let the queues drain, stop all silos and clients, and delete the key {key}.");
+        }
+    }
 }

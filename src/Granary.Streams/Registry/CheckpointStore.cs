@@ -3,6 +3,7 @@ using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Streams.Reading;
+using Granary.Streams.Subscribers;
 using Microsoft.Extensions.Logging;
 using static Granary.Streams.Registry.Operations;
 
@@ -50,16 +51,28 @@ internal sealed partial class CheckpointStore(IStreamStore store, Replica replic
     }
 
     /// <summary>Returns the first revision of an implicit subscription: the one after the first call of this method on any silo.</summary>
+    /// <remarks>A silo's start depends on it, so it waits for the store until the token is canceled.</remarks>
     public async Task<long> StartOf(ImplicitBinding binding, CancellationToken cancellationToken)
     {
         var key = Only(ReservedKeys.ImplicitStarts + binding.Partition(0).Source);
-        if (Find(key) is { } known)
+        while (true)
         {
-            return known.CreateRevision + 1;
-        }
+            if (Find(key) is { } known)
+            {
+                return known.CreateRevision + 1;
+            }
 
-        var response = await store.Txn(new TxnRequest { Success = { Put(key, []), Get(key) } }, cancellationToken);
-        return response.Responses[1].ResponseRange.Kvs[0].CreateRevision + 1;
+            try
+            {
+                var response = await store.Txn(new TxnRequest { Success = { Put(key, []), Get(key) } }, cancellationToken);
+                return response.Responses[1].ResponseRange.Kvs[0].CreateRevision + 1;
+            }
+            catch (TimeoutException)
+            {
+                LogWaiting(logger);
+                await Task.Delay(StreamRetries.Delays.First, cancellationToken);
+            }
+        }
     }
 
     private static bool IsValid(Checkpoint checkpoint, long writtenAt) =>
@@ -85,4 +98,7 @@ internal sealed partial class CheckpointStore(IStreamStore store, Replica replic
 
     [LoggerMessage(1, LogLevel.Warning, "The stream checkpoint {Partition} is invalid; delivering from the subscriptions' start. {Reason}")]
     private static partial void LogInvalid(ILogger logger, PartitionId partition, string reason);
+
+    [LoggerMessage(2, LogLevel.Warning, "The silo waits for its store: it needs a leader to record where an implicit subscription starts.")]
+    private static partial void LogWaiting(ILogger logger);
 }

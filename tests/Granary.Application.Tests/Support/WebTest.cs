@@ -36,9 +36,11 @@ public abstract class WebTest : IAsyncDisposable
     protected static ICartGrain Cart(IHost app, string key) => GrainsOf(app).GetGrain<ICartGrain>(key);
 
     /// <summary>Places an order, and waits for the grain that subscribes to its key.</summary>
-    protected static async Task Ship(IHost app, string order)
+    protected static Task Ship(IHost app, string order) => Ship(StoreOf(app), order);
+
+    /// <inheritdoc cref="Ship(IHost, string)"/>
+    protected static async Task Ship(IGranaryClient store, string order)
     {
-        var store = StoreOf(app);
         await store.PutAsync($"orders/{order}", "", cancellationToken: Cancellation);
         await Eventually.Holds("it is shipped", async () => await store.GetAsync($"shipped/{order}") is not null, Generous, Cancellation);
     }
