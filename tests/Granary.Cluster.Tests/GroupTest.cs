@@ -14,12 +14,7 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
     {
         foreach (var group in _groups)
         {
-            if (TestContext.Current.TestState?.Result != TestResult.Passed)
-            {
-                TestContext.Current.TestOutputHelper?.WriteLine(group.Logs);
-            }
-
-            await group.DisposeAsync();
+            await FailureOutput.DisposeAndShow(group, () => group.Logs);
         }
 
         OnGroupsDisposed();

@@ -147,12 +147,7 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 
         if (_server is not null)
         {
-            if (TestContext.Current.TestState?.Result != TestResult.Passed)
-            {
-                TestContext.Current.TestOutputHelper?.WriteLine(_server.Log);
-            }
-
-            await _server.DisposeAsync();
+            await FailureOutput.DisposeAndShow(_server, () => _server.Log);
         }
 
         GC.SuppressFinalize(this);
