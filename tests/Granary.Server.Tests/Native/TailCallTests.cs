@@ -50,7 +50,8 @@ public sealed class TailCallTests
     }
 
     // An epilog ends with "pop" or "add rsp". Without one, the jump is a loop in a method that has no stack frame.
-    private static bool EndsEpilog(ReadOnlySpan<byte> code) => code is [.., >= 0x58 and <= 0x5f] or [.., 0x48, 0x83, 0xc4, _];
+    private static bool EndsEpilog(ReadOnlySpan<byte> code) =>
+        code is [.., >= 0x58 and <= 0x5f] or [.., 0x48, 0x83, 0xc4, _] or [.., 0x48, 0x81, 0xc4, _, _, _, _];
 
     // The offsets in the section, in ascending order.
     private static List<int> MethodStarts(byte[] program, Section code)
