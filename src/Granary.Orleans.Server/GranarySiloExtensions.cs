@@ -54,6 +54,7 @@ public static class GranarySiloExtensions
         SiloAdmission.AddTo(services);
         SiloExit.AddTo(services);
         UnstoppedSilo.AddTo(services);
+        SuccessorConnections.AddTo(services);
         GrainSeparation.KeepApplication(silo);
         Observability.AddTo(silo);
         KeyStreamComposition.AddTo(silo);

@@ -6,10 +6,6 @@ namespace Granary.Application.Tests;
 [Trait(Tier.Name, Tier.Native)]
 public sealed class DeploymentTests
 {
-    // With any store, a silo can dial a killed one and reach its successor at the same port. Orleans uses that connection for the
-    // successor, and closes it ten seconds after the death. No event announces that, and a call in flight is lost.
-    private static readonly TimeSpan KilledSiloConnectionsClose = TimeSpan.FromSeconds(11);
-
     private ShopCluster _cluster = null!;
     private ShopLedger _ledger = null!;
 
@@ -217,7 +213,6 @@ public sealed class DeploymentTests
         {
             await shop.Server.Kill(Cancellation);
             await shop.Server.StartAgain(Cancellation);
-            await Task.Delay(KilledSiloConnectionsClose, Cancellation);
         }));
         _ledger.RecordExit(shop, isClean: false);
     }

@@ -65,6 +65,7 @@ internal sealed class PeerNetwork : IDisposable
     {
         silo.Configure<EndpointOptions>(ConfigureEndpoints);
         silo.Configure<SiloConnectionOptions>(Connections.AddTo);
+        SuccessorConnections.AddTo(silo.Services);
         if (_gateway is not null)
         {
             silo.Services.AddSingleton(_gateway);
