@@ -1,8 +1,13 @@
 using Granary.Client;
+using Granary.Orleans;
+using Granary.Orleans.Server.Stores;
 using Granary.Server;
 using Granary.TestShop;
+using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
 using Member = Granary.TestSupport.Server;
 
 namespace Granary.Application.Tests;
@@ -14,19 +19,34 @@ public sealed class StartDuringOutageTests : WebTest
     private const int BeforeImplicitSubscriptions = ServiceLifecycleStage.ApplicationServices - 2;
     private const int BeforeStreamProviders = ServiceLifecycleStage.ApplicationServices;
 
+    private readonly TaskCompletionSource<IServiceProvider> _outage = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Dictionary<string, string> _flags = [];
+    private Member _plain = null!;
+    private Task _plainStart = null!;
+    private int _earlierWaits;
+
+    private int Waits => Log.CountOf("The silo waits for its store");
+
     [Fact]
     public async Task A_server_waits_to_record_its_implicit_subscriptions()
     {
-        await using var group = new RaftGroup(Product.Granary);
-        var (flags, plain) = PrepareMembers(group);
-        flags["data-dir"] = Path.Combine(ContentRoot, "data");
-        flags["listen-client-urls"] = flags["advertise-client-urls"] = StoreUrl;
-        flags["log-level"] = "warn";
+        await using var group = StartPlainMember();
+        _flags["data-dir"] = Path.Combine(ContentRoot, "data");
+        _flags["listen-client-urls"] = _flags["advertise-client-urls"] = StoreUrl;
+        _flags["log-level"] = "warn";
+        var starting = Task.Run(() => GranaryHost.StartAsync(_flags, Configure, Cancellation), Cancellation);
+        await AwaitWaiting(starting);
 
-        await using var host = await StartWithOutage(plain, BeforeImplicitSubscriptions, addOutage =>
-            GranaryHost.StartAsync(flags, silo => addOutage(silo.AddShop()).Services.AddSingleton<ILoggerProvider>(Log), Cancellation));
+        await _plain.StartAgain(Cancellation);
 
+        await using var host = await starting;
         await Ship(host.Services.GetRequiredService<IGranaryClient>(), "1");
+
+        void Configure(ISiloBuilder silo)
+        {
+            silo.AddShop().AddStartupTask(KillPlainMember, BeforeImplicitSubscriptions);
+            silo.Services.AddSingleton<ILoggerProvider>(Log);
+        }
     }
 
     [Theory]
@@ -34,44 +54,87 @@ public sealed class StartDuringOutageTests : WebTest
     [InlineData(BeforeStreamProviders)]
     public async Task An_application_with_UseGranary_waits(int stage)
     {
-        await using var group = new RaftGroup(Product.Granary);
-        var (flags, plain) = PrepareMembers(group);
-        string[] settings = [.. flags.Select(static flag => $"Granary:{flag.Key}={flag.Value}")];
+        await using var group = StartPlainMember();
+        var starting = StartApplication(stage);
+        await AwaitWaiting(starting);
 
-        var app = await StartWithOutage(plain, stage, addOutage => Start(silo => addOutage(silo.UseGranary()), settings));
+        await _plain.StartAgain(Cancellation);
 
+        var app = await starting;
         await Ship(app, "1");
         await Stop(app);
     }
 
-    private static (Dictionary<string, string> OwnFlags, Member Plain) PrepareMembers(RaftGroup group)
+    [Theory]
+    [InlineData(BeforeImplicitSubscriptions)]
+    [InlineData(BeforeStreamProviders)]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_stop_of_the_application_ends_the_wait(int stage)
     {
-        var members = group.Prepare(2);
-        Dictionary<string, string> flags = new() { ["name"] = members[0].MemberName, ["initial-cluster"] = group.InitialCluster };
-        flags["listen-peer-urls"] = flags["initial-advertise-peer-urls"] = members[0].PeerAddress;
-        return (flags, members[1]);
+        await using var group = StartPlainMember();
+        var starting = StartApplication(stage);
+        var services = await AwaitWaiting(starting);
+
+        services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => starting);
     }
 
-    // Kills the other member at a stage of the application's start, and restarts it once a call of that start has timed out.
-    private async Task<T> StartWithOutage<T>(Member plain, int stage, Func<Func<ISiloBuilder, ISiloBuilder>, Task<T>> start)
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task The_wait_does_not_keep_an_ending_server_open()
     {
-        var waitsBefore = int.MaxValue;
-        var plainStart = plain.StartAgain(Cancellation);
-        var starting = Task.Run(() => start(silo => silo.AddStartupTask(KillPlain, stage)), Cancellation);
-        await Eventually.Holds(
-            "the start waits or ends", () => Task.FromResult(starting.IsCompleted || Waits() > waitsBefore), Extended, Cancellation);
-        Assert.False(starting.IsCompleted, $"The start has ended. {starting.Exception}");
+        await using var group = StartPlainMember();
+        var starting = StartApplication(BeforeImplicitSubscriptions);
+        var services = await AwaitWaiting(starting);
 
-        await plain.StartAgain(Cancellation);
-        return await starting;
+        await services.GetRequiredService<ApplicationStore>().Server!.DisposeAsync();
 
-        int Waits() => Log.CountOf("The silo waits for its store");
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => starting);
+    }
 
-        async Task KillPlain(IServiceProvider services, CancellationToken cancellationToken)
+    // The application is the other one of two members.
+    private RaftGroup StartPlainMember()
+    {
+        var group = new RaftGroup(Product.Granary);
+        var members = group.Prepare(2);
+        _flags["name"] = members[0].MemberName;
+        _flags["initial-cluster"] = group.InitialCluster;
+        _flags["listen-peer-urls"] = _flags["initial-advertise-peer-urls"] = members[0].PeerAddress;
+        _plain = members[1];
+        _plainStart = _plain.StartAgain(Cancellation);
+        return group;
+    }
+
+    private Task<WebApplication> StartApplication(int stageOfOutage)
+    {
+        return Start(Configure, [.. _flags.Select(static flag => $"Granary:{flag.Key}={flag.Value}")]);
+
+        void Configure(ISiloBuilder silo)
         {
-            await plainStart;
-            await plain.Kill(Cancellation);
-            waitsBefore = Waits();
+            silo.UseGranary().AddStartupTask(KillPlainMember, stageOfOutage);
+
+            // The steps of one stage run concurrently, and by default no stage lies between the two steps.
+            silo.Services.Configure<StreamLifecycleOptions>(
+                GranaryQueueStreams.ProviderName, static streams => streams.InitStage = BeforeStreamProviders + 1);
         }
+    }
+
+    private async Task KillPlainMember(IServiceProvider services, CancellationToken cancellationToken)
+    {
+        await _plainStart;
+        await _plain.Kill(Cancellation);
+        _earlierWaits = Waits;
+        _outage.SetResult(services);
+    }
+
+    // Returns the application's services once a call of its start has timed out.
+    private async Task<IServiceProvider> AwaitWaiting(Task starting)
+    {
+        await Eventually.Holds("it waits or ends", () => Task.FromResult(starting.IsCompleted || IsWaiting()), Extended, Cancellation);
+        Assert.False(starting.IsCompleted, $"The start has ended. {starting.Exception}");
+        return await _outage.Task;
+
+        bool IsWaiting() => _outage.Task.IsCompleted && Waits > _earlierWaits;
     }
 }
