@@ -196,7 +196,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         _resources.DeferAsync(() => StopApplication(app));
         using var starting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var started = app.StartAsync(starting.Token);
-        if (await Task.WhenAny(started, _context.Restart.Requested, _store.EngineFailed) != started)
+        if (await Task.WhenAny(started, Failed) != started)
         {
             await starting.CancelAsync();
         }
@@ -250,6 +250,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         if (NeedsRestart && !cancellationToken.IsCancellationRequested)
         {
             return true;
+        }
+
+        if (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested && Failed is { IsCompleted: true })
+        {
+            throw new ServerFailedException($"cannot start: {await Failed}");
         }
 
         if (StartFailures.Describe(exception, _context.Options) is { } failure)

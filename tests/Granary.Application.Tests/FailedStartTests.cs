@@ -5,7 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Application.Tests;
 
-/// <summary>A silo whose start fails leaves no loop behind that occupies a CPU of the process.</summary>
+/// <summary>A silo whose start fails ends that start, and leaves no loop behind that occupies a CPU of the process.</summary>
 public sealed class FailedStartTests : WebTest
 {
     private Task? _directoryLoop;
@@ -28,6 +28,24 @@ public sealed class FailedStartTests : WebTest
         await Assert.ThrowsAsync<FormatException>(() => Start(silo => FailAfterDirectory(silo.UseGranary())));
 
         await _directoryLoop!.WaitAsync(Generous, Cancellation);
+    }
+
+    [Fact]
+    public async Task A_failure_of_the_server_cancels_a_step_that_waits_and_is_reported()
+    {
+        Dictionary<string, string> flags = new() { ["engine"] = "memory", ["log-level"] = "fatal" };
+        flags["listen-client-urls"] = flags["advertise-client-urls"] = StoreUrl;
+
+        var starting = GranaryHost.StartAsync(flags, static silo => silo.AddShop().AddStartupTask(FailAndWait), Cancellation);
+
+        var failure = await Assert.ThrowsAnyAsync<Exception>(() => starting.WaitAsync(Generous, Cancellation));
+        Assert.Contains("cannot start: Fatal silo error: a test's failure", failure.Message, StringComparison.Ordinal);
+
+        static Task FailAndWait(IServiceProvider services, CancellationToken cancellationToken)
+        {
+            services.GetRequiredService<IFatalErrorHandler>().OnFatalException(context: "a test's failure");
+            return Task.Delay(Timeout.Infinite, cancellationToken);
+        }
     }
 
     private void FailAfterDirectory(ISiloBuilder silo) => silo.AddStartupTask(Fail, ServiceLifecycleStage.RuntimeServices + 1);

@@ -25,6 +25,9 @@ public sealed class StartDuringOutageTests : WebTest
     private Task _plainStart = null!;
     private int _earlierWaits;
 
+    // A start includes two starts of a process, and two elections.
+    protected override TimeSpan StartTimeout => Extended;
+
     private int Waits => Log.CountOf("The silo waits for its store");
 
     [Fact]
@@ -34,7 +37,9 @@ public sealed class StartDuringOutageTests : WebTest
         _flags["data-dir"] = Path.Combine(ContentRoot, "data");
         _flags["listen-client-urls"] = _flags["advertise-client-urls"] = StoreUrl;
         _flags["log-level"] = "warn";
-        var starting = Task.Run(() => GranaryHost.StartAsync(_flags, Configure, Cancellation), Cancellation);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        deadline.CancelAfter(StartTimeout);
+        var starting = Task.Run(() => GranaryHost.StartAsync(_flags, Configure, deadline.Token), Cancellation);
         await AwaitWaiting(starting);
 
         await _plain.StartAgain(Cancellation);

@@ -82,9 +82,10 @@ internal sealed class ClusterJoin(
                 throw new SettingsException(reason);
             }
 
+            // A failed log also cancels the start, so it is checked first.
+            cancellationToken.ThrowIfCancellationRequested();
             var changed = roles.Leadership.Changed(roles.Leadership.Leader, cancellationToken);
             await changed.WaitAsync(PollInterval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            cancellationToken.ThrowIfCancellationRequested();
         }
     }
 

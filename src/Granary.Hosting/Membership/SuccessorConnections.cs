@@ -16,6 +16,9 @@ internal static partial class SuccessorConnections
     private const string ConnectionManager = "Orleans.Runtime.Messaging.ConnectionManager, Orleans.Core";
     private const string SiloConnection = "Orleans.Runtime.Messaging.SiloConnection, Orleans.Runtime";
 
+    // They span Orleans' ten seconds, because Orleans can register the connection after the death.
+    private const int Removals = 20;
+
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
     public static void AddTo(IServiceCollection services) => services.Configure<SiloConnectionOptions>(static silos =>
@@ -43,15 +46,17 @@ internal static partial class SuccessorConnections
         var silos = services.GetRequiredService<ISiloStatusOracle>();
         var manager = services.GetRequiredService(Type.GetType(ConnectionManager, throwOnError: true)!);
         var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(typeof(SuccessorConnections));
-
-        // The first wait lets Orleans finish the registration. Before the death, Orleans would replace it with a new connection.
-        while (await Task.WhenAny(serving, Task.Delay(PollInterval)) != serving)
+        var removals = 0;
+        while (removals < Removals && await Task.WhenAny(serving, Task.Delay(PollInterval)) != serving)
         {
+            // While the silo counts as alive, Orleans would dial it again.
             if (silos.IsDeadSilo(dialed))
             {
                 Unregister(manager, dialed, connection, failure: null);
-                LogKept(logger, dialed);
-                return;
+                if (++removals == 1)
+                {
+                    LogKept(logger, dialed);
+                }
             }
         }
     }

@@ -125,10 +125,17 @@ internal sealed partial class ReplicaDelivery(
             run.Services.GetRequiredService<SubscriptionMetrics>());
         using var agent = ActivatorUtilities.CreateInstance<DeliveryAgent>(services, CheckpointsOf(run), delivery);
 
-        // The token of the start also stops the agent.
+        // A BackgroundService links its stopping token to the token of its start.
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token, run.Ending);
-        await agent.StartAsync(ending.Token);
-        run.Services.GetRequiredService<RunningAgent>().Agent = agent;
-        await agent.ExecuteTask!;
+        try
+        {
+            await agent.StartAsync(ending.Token);
+            run.Services.GetRequiredService<RunningAgent>().Agent = agent;
+            await agent.ExecuteTask!;
+        }
+        catch (OperationCanceledException) when (ending.IsCancellationRequested)
+        {
+            // The agent had not started yet.
+        }
     }
 }

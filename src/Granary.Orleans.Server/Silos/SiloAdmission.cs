@@ -2,6 +2,7 @@ using Granary.Client;
 using Granary.Orleans.Clustering;
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Storage;
+using Granary.Platform;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 
@@ -14,6 +15,8 @@ internal sealed partial class SiloAdmission(
 {
     private const string ServiceIdOfGranaryHost = "granary";
 
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
+
     public static void AddTo(IServiceCollection services) => services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloAdmission>();
 
     public void Participate(ISiloLifecycle lifecycle)
@@ -21,7 +24,7 @@ internal sealed partial class SiloAdmission(
         if (deployment is { Server.HasDataDirectory: true, IsTestCluster: false })
         {
             lifecycle.Subscribe(nameof(SiloAdmission), ServiceLifecycleStage.RuntimeInitialize, token =>
-                StoreWait.Retry(() => Prepare(token), logger, token));
+                Delays.Retry<bool, GranaryException>(() => Prepare(token), IsRetried, TimeProvider.System, token));
         }
     }
 
@@ -32,7 +35,17 @@ internal sealed partial class SiloAdmission(
         "To ensure that, remove UseLocalhostClustering() or the like.")]
     private static partial void LogOtherTable(ILogger logger, string table);
 
-    private async Task Prepare(CancellationToken cancellationToken)
+    [LoggerMessage(2, LogLevel.Warning, "The silo waits for its store: {Reason}")]
+    private static partial void LogWaiting(ILogger logger, string reason);
+
+    // A stored alarm is disarmed shortly after the start.
+    private bool IsRetried(GranaryException failure)
+    {
+        LogWaiting(logger, failure.Message);
+        return failure.IsTransient || failure.StatusCode == Grpc.Core.StatusCode.ResourceExhausted;
+    }
+
+    private async Task<bool> Prepare(CancellationToken cancellationToken)
     {
         await RequireServiceOfState(cancellationToken);
         if (table is GranaryMembershipTable)
@@ -43,6 +56,8 @@ internal sealed partial class SiloAdmission(
         {
             LogOtherTable(logger, table.GetType().Name);
         }
+
+        return true;
     }
 
     // Otherwise every grain of an application that has moved from GranaryHost would silently start empty.

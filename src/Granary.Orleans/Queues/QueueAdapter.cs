@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
-using System.Globalization;
-using Granary.Client;
-using Granary.Orleans.Batching;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
 using Orleans.Streams;
@@ -35,16 +33,11 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
 
     public async Task<IQueueAdapter> CreateAdapter(CancellationToken cancellationToken)
     {
-        // An Orleans client's start does not wait for its gateway list without limit either.
-        if (host.GetService<ILocalSiloDetails>() is null)
-        {
-            await RequireQueueCount(cancellationToken);
-        }
-        else
-        {
-            await StoreWait.Retry(() => RequireQueueCount(cancellationToken), services.Logger, cancellationToken);
-        }
-
+        // A silo waits for the store as long as Orleans waits for the membership table. An Orleans client does not wait.
+        var retryTime = host.GetService<ILocalSiloDetails>() is null
+            ? TimeSpan.Zero
+            : host.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.MaxJoinAttemptTime;
+        await QueueCountCheck.Run(services, retryTime, cancellationToken);
         return this;
     }
 
@@ -91,23 +84,4 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
     public Task OnSubscriptionFailure(
         GuidId subscriptionId, string streamProviderName, StreamId streamIdentity, StreamSequenceToken? sequenceToken) =>
         Task.CompletedTask;
-
-    // Another number would map the streams to other queues, and so reorder or strand their items.
-    private async Task RequireQueueCount(CancellationToken cancellationToken)
-    {
-        var key = services.Keys.QueueCount;
-        var count = _writers.Length.ToString(CultureInfo.InvariantCulture);
-        KeyValue? stored;
-        while ((stored = await services.Client.GetAsync(key, cancellationToken)) is null)
-        {
-            await services.Write(StoreWrite.Put(key, count) with { If = [When.IsMissing(key)] }, cancellationToken);
-        }
-
-        if (stored.Value != count)
-        {
-            throw new OrleansConfigurationException(
-                $"GranaryQueueOptions.QueueCount of '{Name}' is {count}, but its streams are stored in {stored.Value} queues. " +
-                $"Use that number. To change it, let the queues drain, stop all silos and clients, and delete the key {key}.");
-        }
-    }
 }

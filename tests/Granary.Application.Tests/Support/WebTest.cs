@@ -21,6 +21,8 @@ public abstract class WebTest : IAsyncDisposable
 
     protected RecordedLog Log { get; } = new();
 
+    protected virtual TimeSpan StartTimeout => Generous;
+
     public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(_apps.ToList().Select(Stop));
@@ -63,7 +65,7 @@ public abstract class WebTest : IAsyncDisposable
         app.MapGet("/lock", (CancellationToken aborted) => GrainsOf(app).GetGrain<IProbeGrain>("web").TakeLock(aborted));
         try
         {
-            await app.StartAsync(Cancellation).WaitAsync(Generous, Cancellation);
+            await app.StartAsync(Cancellation).WaitAsync(StartTimeout, Cancellation);
         }
         catch
         {
