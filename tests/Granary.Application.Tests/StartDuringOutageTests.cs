@@ -98,6 +98,23 @@ public sealed class StartDuringOutageTests : WebTest
         await Assert.ThrowsAsync<ObjectDisposedException>(() => starting);
     }
 
+    [Fact]
+    public async Task Queue_streams_wait_no_longer_than_Orleans_waits_for_the_membership_table()
+    {
+        await Assert.ThrowsAsync<GranaryException>(() => Start(silo =>
+        {
+            silo.UseLocalhostClustering(LoopbackPorts.Take(), gatewayPort: 0);
+            silo.AddMemoryGrainStorage("PubSubStore").AddGranaryQueueStreams("queues");
+            silo.Configure<ClusterMembershipOptions>(static membership => membership.MaxJoinAttemptTime = TimeSpan.FromSeconds(2));
+            silo.Services.AddHealthChecks();
+            silo.Services.AddGranaryClient(client =>
+            {
+                client.Endpoints.Add(StoreUrl);
+                client.CallTimeout = TimeSpan.FromMilliseconds(200);
+            });
+        }));
+    }
+
     // The application is the other one of two members.
     private RaftGroup StartPlainMember()
     {

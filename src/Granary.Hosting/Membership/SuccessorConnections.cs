@@ -16,7 +16,7 @@ internal static partial class SuccessorConnections
     private const string ConnectionManager = "Orleans.Runtime.Messaging.ConnectionManager, Orleans.Core";
     private const string SiloConnection = "Orleans.Runtime.Messaging.SiloConnection, Orleans.Runtime";
 
-    // They span Orleans' ten seconds, because Orleans can register the connection after the death.
+    // The removal is repeated for those ten seconds, because Orleans can register the connection after the death.
     private const int Removals = 20;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
