@@ -13,7 +13,7 @@ internal abstract class DirectCalls : ICalls
     protected const string WatchMethod = "/etcdserverpb.Watch/Watch";
     protected const string SnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
 
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(500));
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(500));
 
     private readonly TimeProvider _time;
 
@@ -36,7 +36,7 @@ internal abstract class DirectCalls : ICalls
         using var activity = Telemetry.Source.StartActivity(method.Name, ActivityKind.Client);
         var start = _time.GetTimestamp();
         var timeout = atMost < CallTimeout ? atMost.Value : CallTimeout;
-        var delay = Backoff.First;
+        var delay = Delays.First;
         var mayBeApplied = false;
         for (var attempt = 1; ; attempt++)
         {
@@ -54,7 +54,7 @@ internal abstract class DirectCalls : ICalls
                 if (IsRetryable(method.Kind, exception, attempt) && _time.GetElapsedTime(start) + delay < timeout)
                 {
                     await Task.Delay(delay, _time, cancellationToken).ConfigureAwait(false);
-                    delay = Backoff.Next(delay);
+                    delay = Delays.Next(delay);
                     continue;
                 }
 

@@ -8,7 +8,7 @@ namespace Granary.Client.Connections;
 internal sealed class Endpoint
 {
     // A balancer may choose the bad member repeatedly, so the first attempts are close together, and do not wait for each other.
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(3));
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(3));
 
     private readonly Lock _gate = new();
     private readonly Endpoints _all;
@@ -83,7 +83,7 @@ internal sealed class Endpoint
     {
         var recovered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var ownProbe = Try(_current, isNew: false, recovered);
-        for (var delay = Backoff.First; !await recovered.Task.EndsWithin(delay).ConfigureAwait(false); delay = Backoff.Next(delay))
+        for (var delay = Delays.First; !await recovered.Task.EndsWithin(delay).ConfigureAwait(false); delay = Delays.Next(delay))
         {
             await _all.WhenInUse().ConfigureAwait(false);
             if (_all.Closed.IsCancellationRequested)

@@ -10,7 +10,7 @@ namespace Granary.Client.Connections;
 /// <summary>Makes the API's calls over gRPC, with failover, retries and token renewal.</summary>
 internal sealed class GrpcCalls : ICalls
 {
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(25), TimeSpan.FromMilliseconds(400));
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(25), TimeSpan.FromMilliseconds(400));
 
     private readonly Endpoints _endpoints;
     private readonly Tokens _tokens;
@@ -79,7 +79,7 @@ internal sealed class GrpcCalls : ICalls
         {
             while (!isRepeatable && _endpoints.IsFailingOver && call.Remaining > timeout / 2)
             {
-                await call.Pause(Backoff.First, cancellationToken).ConfigureAwait(false);
+                await call.Pause(Delays.First, cancellationToken).ConfigureAwait(false);
             }
 
             var endpoint = affinity?.Endpoint ?? _endpoints.Next(call.Followers);
@@ -113,7 +113,7 @@ internal sealed class GrpcCalls : ICalls
             // Each endpoint can be tried once without a delay.
             if (attempt > _endpoints.Count)
             {
-                call.Delay = Backoff.Next(call.Delay);
+                call.Delay = Delays.Next(call.Delay);
                 await call.Pause(call.Delay, cancellationToken).ConfigureAwait(false);
             }
         }

@@ -11,7 +11,7 @@ namespace Granary.Client;
 /// <param name="logger">Receives the changes of leadership, and the failures of the work.</param>
 public abstract class LeaderService(IGranaryClient client, Bytes election, ILogger logger) : BackgroundService
 {
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(15));
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(15));
 
     private readonly IGranaryClient _client = client ?? throw new ArgumentNullException(nameof(client));
     private readonly ILogger _logger = logger ?? throw new ArgumentNullException(nameof(logger));
@@ -51,7 +51,7 @@ public abstract class LeaderService(IGranaryClient client, Bytes election, ILogg
             catch (Exception exception)
             {
                 // Only failures in quick succession lengthen the delay. An outage makes each campaign slow enough already.
-                delay = Stopwatch.GetElapsedTime(start) > delay ? Backoff.First : Backoff.Next(delay);
+                delay = Stopwatch.GetElapsedTime(start) > delay ? Delays.First : Delays.Next(delay);
                 _logger.LeaderFailed(election, delay, exception);
                 await Task.Delay(delay, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

@@ -5,7 +5,7 @@ namespace Granary.Client;
 /// <summary>Changes a value without losing a concurrent change.</summary>
 public static class GranaryUpdates
 {
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(200));
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(200));
 
     /// <summary>Replaces a value with one that is computed from it, and starts again if another client has changed it meanwhile.</summary>
     /// <param name="client">The client.</param>
@@ -23,7 +23,7 @@ public static class GranaryUpdates
     {
         ArgumentNullException.ThrowIfNull(client);
         ArgumentNullException.ThrowIfNull(change);
-        for (var delay = Backoff.First; ; delay = Backoff.Next(delay))
+        for (var delay = Delays.First; ; delay = Delays.Next(delay))
         {
             var current = await client.GetAsync(key, cancellationToken).ConfigureAwait(false);
             var put = Op.Put(key, change(current), new PutOptions { LeaseId = current?.LeaseId ?? 0 });

@@ -11,7 +11,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
     // A server may not know a token, and that can happen repeatedly while servers join and leave.
     private const int MaxRejections = 3;
 
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(1));
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(1));
 
     // Events received but not yet delivered: the rest of their revision may be in the next fragment.
     private readonly List<WatchEvent> _pending = [];
@@ -30,7 +30,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
     public async IAsyncEnumerable<WatchUpdate> Run([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var hasDelivered = false;
-        for (var backoff = Backoff.First; ; backoff = Backoff.Next(backoff))
+        for (var backoff = Delays.First; ; backoff = Delays.Next(backoff))
         {
             if (_next > 0 || await TryReadStartRevision(cancellationToken).ConfigureAwait(false))
             {
@@ -51,7 +51,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
                     }
 
                     _rejections = 0;
-                    backoff = isCreation ? backoff : Backoff.First;
+                    backoff = isCreation ? backoff : Delays.First;
                     if (update.Events.Count > 0 || (options.ReportProgress && !(hasDelivered && isCreation)))
                     {
                         hasDelivered = true;
@@ -61,7 +61,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
 
                 // The pending events are received again when the watch resumes at their revision.
                 _pending.Clear();
-                backoff = time.GetElapsedTime(openedAt) > Backoff.Longest ? Backoff.First : backoff;
+                backoff = time.GetElapsedTime(openedAt) > Delays.Longest ? Delays.First : backoff;
                 Telemetry.Resumed();
                 calls.Logger.WatchInterrupted(range, _next);
             }

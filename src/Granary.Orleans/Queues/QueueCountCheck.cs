@@ -12,7 +12,7 @@ namespace Granary.Orleans.Queues;
 /// <summary>Stores a provider's number of queues, and refuses another number, which would reorder or strand the streams' items.</summary>
 internal static partial class QueueCountCheck
 {
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
 
     /// <param name="services">The provider's services.</param>
     /// <param name="retryTime">How long to repeat the check while the store is unavailable.</param>
@@ -21,38 +21,37 @@ internal static partial class QueueCountCheck
     public static async Task Run(QueueServices services, TimeSpan retryTime, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
-        for (var delay = Backoff.First; ; delay = Backoff.Next(delay))
-        {
-            try
-            {
-                await Check(services, cancellationToken);
-                return;
-            }
-            catch (GranaryException exception) when (
-                exception.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded
-                && Stopwatch.GetElapsedTime(start) < retryTime)
-            {
-                LogWaiting(services.Logger, exception.Message);
-                await Task.Delay(delay, cancellationToken);
-            }
-        }
-    }
-
-    private static async Task Check(QueueServices services, CancellationToken cancellationToken)
-    {
         var key = services.Keys.QueueCount;
         var count = services.Options.QueueCount.ToString(CultureInfo.InvariantCulture);
-        KeyValue? stored;
-        while ((stored = await services.Client.GetAsync(key, cancellationToken)) is null)
-        {
-            await services.Write(StoreWrite.Put(key, count) with { If = [When.IsMissing(key)] }, cancellationToken);
-        }
-
+        var stored = await Delays.Retry<KeyValue, GranaryException>(ReadOrStore, IsRetried, TimeProvider.System, cancellationToken);
         if (stored.Value != count)
         {
             throw new OrleansConfigurationException(
                 $"GranaryQueueOptions.QueueCount of '{services.Name}' is {count}, but its streams are stored in {stored.Value} queues. " +
                 $"Use that number. To change it, let the queues drain, stop all silos and clients, and delete the key {key}.");
+        }
+
+        async Task<KeyValue> ReadOrStore()
+        {
+            KeyValue? found;
+            while ((found = await services.Client.GetAsync(key, cancellationToken)) is null)
+            {
+                await services.Write(StoreWrite.Put(key, count) with { If = [When.IsMissing(key)] }, cancellationToken);
+            }
+
+            return found;
+        }
+
+        bool IsRetried(GranaryException failure)
+        {
+            var isOutage = failure.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
+            if (!isOutage || Stopwatch.GetElapsedTime(start) >= retryTime)
+            {
+                return false;
+            }
+
+            LogWaiting(services.Logger, failure.Message);
+            return true;
         }
     }
 

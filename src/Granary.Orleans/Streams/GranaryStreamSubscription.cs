@@ -15,7 +15,7 @@ namespace Granary.Orleans.Streams;
 /// </summary>
 internal sealed partial class GranaryStreamSubscription : IDisposable
 {
-    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(10));
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(10));
     private static readonly TimeSpan LongestQuiet = TimeSpan.FromSeconds(30);
 
     private readonly Func<WatchUpdate, Task> _onNext;
@@ -30,7 +30,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
     // The delivery that the timer's next callback makes. It stays set until it succeeds.
     private Func<Task>? _deliver;
     private TaskCompletionSource _delivered = new();
-    private TimeSpan _pause = Backoff.First;
+    private TimeSpan _pause = Delays.First;
 
     public GranaryStreamSubscription(
         IGrainBase grain, Func<CancellationToken, IAsyncEnumerable<WatchUpdate>> watch, Func<WatchUpdate, Task> onNext, Func<Exception, Task> onEnd)
@@ -87,7 +87,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
     private Task DeliverInTurn(Func<Task> deliver)
     {
         _ending.Token.ThrowIfCancellationRequested();
-        (_deliver, _delivered, _pause) = (deliver, new TaskCompletionSource(), Backoff.First);
+        (_deliver, _delivered, _pause) = (deliver, new TaskCompletionSource(), Delays.First);
         _timer.Change(TimeSpan.Zero, _quiet);
         return _delivered.Task.WaitAsync(_ending.Token);
     }
@@ -108,7 +108,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
         {
             Log.Refused(_logger, exception, _pause);
             _timer.Change(_pause, _quiet);
-            _pause = Backoff.Next(_pause);
+            _pause = Delays.Next(_pause);
             return;
         }
 

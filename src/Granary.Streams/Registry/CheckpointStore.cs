@@ -1,9 +1,9 @@
 using System.Text.Json;
 using Granary.Mvcc.Keys;
+using Granary.Platform;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Streams.Reading;
-using Granary.Streams.Subscribers;
 using Microsoft.Extensions.Logging;
 using static Granary.Streams.Registry.Operations;
 
@@ -12,6 +12,9 @@ namespace Granary.Streams.Registry;
 /// <summary>Stores the checkpoints of partitions. It reads the local replica, because an outdated checkpoint is still correct.</summary>
 internal sealed partial class CheckpointStore(IStreamStore store, Replica replica, ILogger<CheckpointStore> logger)
 {
+    // Each attempt has already waited for a leader until its timeout.
+    private static readonly Backoff StartDelays = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromMilliseconds(20));
+
     /// <summary>Returns a partition's checkpoint, or null if it has no valid one.</summary>
     public Checkpoint? Load(PartitionId partition)
     {
@@ -55,23 +58,24 @@ internal sealed partial class CheckpointStore(IStreamStore store, Replica replic
     public async Task<long> StartOf(ImplicitBinding binding, CancellationToken cancellationToken)
     {
         var key = Only(ReservedKeys.ImplicitStarts + binding.Partition(0).Source);
-        while (true)
+        var marker = await StartDelays.Retry<KeyValue, TimeoutException>(FindOrWrite, Report, TimeProvider.System, cancellationToken);
+        return marker.CreateRevision + 1;
+
+        async Task<KeyValue> FindOrWrite()
         {
             if (Find(key) is { } known)
             {
-                return known.CreateRevision + 1;
+                return known;
             }
 
-            try
-            {
-                var response = await store.Txn(new TxnRequest { Success = { Put(key, []), Get(key) } }, cancellationToken);
-                return response.Responses[1].ResponseRange.Kvs[0].CreateRevision + 1;
-            }
-            catch (TimeoutException)
-            {
-                LogWaiting(logger);
-                await Task.Delay(StreamRetries.Delays.First, cancellationToken);
-            }
+            var response = await store.Txn(new TxnRequest { Success = { Put(key, []), Get(key) } }, cancellationToken);
+            return response.Responses[1].ResponseRange.Kvs[0];
+        }
+
+        bool Report(TimeoutException timeout)
+        {
+            LogWaiting(logger);
+            return true;
         }
     }
 
