@@ -13,11 +13,8 @@ public sealed class FailedStartTests : WebTest
     [Fact]
     public async Task The_grain_directory_of_a_server_stops()
     {
-        Dictionary<string, string> flags = new() { ["engine"] = "memory", ["log-level"] = "error" };
-        flags["listen-client-urls"] = flags["advertise-client-urls"] = StoreUrl;
-
         await Assert.ThrowsAsync<FormatException>(
-            () => GranaryHost.StartAsync(flags, silo => FailAfterDirectory(silo.AddShop()), Cancellation));
+            () => GranaryHost.StartAsync(NewServer("memory"), silo => FailAfterDirectory(silo.AddShop()), Cancellation));
 
         await _directoryLoop!.WaitAsync(Generous, Cancellation);
     }
@@ -33,8 +30,8 @@ public sealed class FailedStartTests : WebTest
     [Fact]
     public async Task A_failure_of_the_server_cancels_a_step_that_waits_and_is_reported()
     {
-        Dictionary<string, string> flags = new() { ["engine"] = "memory", ["log-level"] = "fatal" };
-        flags["listen-client-urls"] = flags["advertise-client-urls"] = StoreUrl;
+        var flags = NewServer("memory");
+        flags["log-level"] = "fatal";
 
         var starting = GranaryHost.StartAsync(flags, static silo => silo.AddShop().AddStartupTask(FailAndWait), Cancellation);
 

@@ -34,12 +34,11 @@ public sealed class StartDuringOutageTests : WebTest
     public async Task A_server_waits_to_record_its_implicit_subscriptions()
     {
         await using var group = StartPlainMember();
-        _flags["data-dir"] = Path.Combine(ContentRoot, "data");
-        _flags["listen-client-urls"] = _flags["advertise-client-urls"] = StoreUrl;
-        _flags["log-level"] = "warn";
+        var flags = NewServer("raft").Concat(_flags).ToDictionary();
+        flags["log-level"] = "warn";
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         deadline.CancelAfter(StartTimeout);
-        var starting = Task.Run(() => GranaryHost.StartAsync(_flags, Configure, deadline.Token), Cancellation);
+        var starting = Task.Run(() => GranaryHost.StartAsync(flags, Configure, deadline.Token), Cancellation);
         await AwaitWaiting(starting);
 
         await _plain.StartAgain(Cancellation);

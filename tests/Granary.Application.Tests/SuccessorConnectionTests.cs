@@ -22,14 +22,14 @@ public sealed class SuccessorConnectionTests : WebTest
     public async Task A_server_keeps_the_connection()
     {
         var peer = $"http://127.0.0.1:{LoopbackPorts.Take()}";
-        Dictionary<string, string> flags = new() { ["engine"] = "raft", ["name"] = "a", ["initial-cluster"] = $"a={peer}" };
-        flags["data-dir"] = Path.Combine(ContentRoot, "data");
-        flags["log-level"] = "error";
-        flags["listen-client-urls"] = flags["advertise-client-urls"] = StoreUrl;
+        var flags = NewServer("raft");
+        flags["name"] = "a";
+        flags["initial-cluster"] = $"a={peer}";
         flags["listen-peer-urls"] = flags["initial-advertise-peer-urls"] = peer;
         await using var host = await GranaryHost.StartAsync(flags, static silo => silo.AddShop(), Cancellation);
 
         // A server also closes a connection that is silent for five seconds, which this one is. A slow attempt therefore proves nothing.
+        // This shows only that a server has the mechanism. The test above checks the mechanism itself, in a single attempt.
         await Eventually.Holds("a connection outlives the death", () => OutlivesDeath(host.Services), Generous, Cancellation);
     }
 

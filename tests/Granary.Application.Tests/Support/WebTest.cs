@@ -47,6 +47,16 @@ public abstract class WebTest : IAsyncDisposable
         await Eventually.Holds("it is shipped", async () => await store.GetAsync($"shipped/{order}") is not null, Generous, Cancellation);
     }
 
+    /// <summary>The flags of a <c>GranaryHost</c> that serves <see cref="StoreUrl"/>.</summary>
+    protected Dictionary<string, string> NewServer(string engine = "embedded") => new()
+    {
+        ["engine"] = engine,
+        ["data-dir"] = Path.Combine(ContentRoot, "server"),
+        ["log-level"] = "error",
+        ["listen-client-urls"] = StoreUrl,
+        ["advertise-client-urls"] = StoreUrl,
+    };
+
     protected Task<WebApplication> Start(params string[] settings) => Start(static silo => silo.UseGranary(), settings);
 
     protected async Task<WebApplication> Start(Action<ISiloBuilder> configure, params string[] settings)

@@ -108,10 +108,8 @@ public sealed class UseGranaryTests : WebTest
     [Fact]
     public async Task An_application_moves_from_GranaryHost_with_its_state_reminders_and_subscriptions()
     {
-        Dictionary<string, string> flags = new() { ["data-dir"] = Path.Combine(ContentRoot, "old"), ["log-level"] = "error" };
-        flags["listen-client-urls"] = flags["advertise-client-urls"] = StoreUrl;
         string before;
-        await using (var host = await GranaryHost.StartAsync(flags, static silo => silo.AddShop(), Cancellation))
+        await using (var host = await GranaryHost.StartAsync(NewServer(), static silo => silo.AddShop(), Cancellation))
         {
             var cart = host.Services.GetRequiredService<IGrainFactory>().GetGrain<ICartGrain>("a");
             await cart.Attach();
@@ -119,9 +117,9 @@ public sealed class UseGranaryTests : WebTest
             before = await cart.Describe();
         }
 
-        var refused = await Assert.ThrowsAsync<OrleansConfigurationException>(() => Start("Granary:DataDir=old"));
+        var refused = await Assert.ThrowsAsync<OrleansConfigurationException>(() => Start("Granary:DataDir=server"));
         Assert.Contains("Set Orleans:ServiceId to \"granary\"", refused.Message, StringComparison.Ordinal);
-        var app = await Start("Granary:DataDir=old", "Orleans:ServiceId=granary");
+        var app = await Start("Granary:DataDir=server", "Orleans:ServiceId=granary");
 
         Assert.Equal(before, await Cart(app, "a").Describe());
         await Ship(app, "1");
