@@ -15,28 +15,29 @@ public sealed class UsageTests
     [Fact]
     public async Task A_small_store_is_reported_exactly_at_any_depth_also_after_a_new_scan()
     {
+        // The test uses no GranaryClient, which reads the key "health" when a call is slow. That read would add a row.
         await using var server = await Start();
-        using var client = new GranaryClient(server.Address);
         foreach (var (key, bytes) in new[] { ("/a/x/1", 10), ("/a/x/1", 2000), ("/a/x/1", 4), ("/a/2", 6), ("/b/y/1", 1), ("/gone/1", 3) })
         {
-            await client.PutAsync(key, new byte[bytes], cancellationToken: Cancellation);
+            var put = new PutRequest { Key = Bytes(key), Value = ByteString.CopyFrom(new byte[bytes]) };
+            await server.Kv.PutAsync(put, cancellationToken: Cancellation);
         }
 
-        await client.DeleteAsync("/gone/1", cancellationToken: Cancellation);
+        await server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("/gone/1") }, cancellationToken: Cancellation);
         using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
         await watch.RequestStream.WriteAsync(
             new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("/b/y/1") } }, Cancellation);
         await watch.ResponseStream.MoveNext(Cancellation);
 
         string[] top = ["/a/ 2 20 2022 0", "/gone/ 0 0 10 0", "/b/ 1 7 0 1"];
-        Assert.Equal(top, await Rows(client, ""));
-        Assert.Equal(["/a/x/ 1 10 2022 0", "/a/ 1 10 0 0"], await Rows(client, "/a/"));
+        Assert.Equal(top, await Rows(server, ""));
+        Assert.Equal(["/a/x/ 1 10 2022 0", "/a/ 1 10 0 0"], await Rows(server, "/a/"));
         server.Replica.Sizes.Scan(Cancellation);
-        Assert.Equal(top, await Rows(client, ""));
+        Assert.Equal(top, await Rows(server, ""));
         Assert.StartsWith("\"/a/x/\" (about 10 bytes live and 2022 of history)", LargestPrefixes.Describe(server.Replica.Sizes), StringComparison.Ordinal);
 
         await server.Kv.CompactAsync(new CompactionRequest { Revision = server.Replica.State.Revision }, cancellationToken: Cancellation);
-        Assert.Equal(["/a/ 2 20 0 0", "/b/ 1 7 0 1"], (await Rows(client, "")).Take(2));
+        Assert.Equal(["/a/ 2 20 0 0", "/b/ 1 7 0 1"], (await Rows(server, "")).Take(2));
     }
 
     [Fact]
@@ -126,10 +127,10 @@ public sealed class UsageTests
         return server;
     }
 
-    private static async Task<string[]> Rows(GranaryClient client, string prefix)
+    private static async Task<string[]> Rows(InProcessServer server, string prefix)
     {
-        var usage = await client.Administration.Keyspace.GetUsageAsync(
-            new UsageRequest { Prefix = ByteString.CopyFromUtf8(prefix) }, Cancellation);
+        var admin = new KeyspaceAdmin.KeyspaceAdminClient(server.Channel);
+        var usage = await admin.UsageAsync(new UsageRequest { Prefix = Bytes(prefix) }, cancellationToken: Cancellation);
         Assert.All(usage.Prefixes, row => Assert.False(row.LiveEstimated || row.HistoryEstimated));
         return [.. usage.Prefixes.Select(row => $"{row.Prefix.ToStringUtf8()} {row.Keys} {row.LiveBytes} {row.HistoryBytes} {row.Watchers}")];
     }
