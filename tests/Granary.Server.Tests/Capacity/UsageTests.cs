@@ -73,8 +73,11 @@ public sealed class UsageTests
                 Assert.Equal((1, 9), (own.Total.Keys, own.Total.LiveBytes));
                 Assert.All(own.HotKeys, key => Assert.Equal("a/mine/1", key.Key.ToStringUtf8()));
                 Assert.Equal("ann", Assert.Single(own.Users).Name);
-                return await root.Administration.Keyspace.GetUsageAsync(cancellationToken: Cancellation)
-                    is { HotKeys.Count: 2, Users.Count: 2, Addresses: [{ Name: "127.0.0.1" }] };
+                var all = await root.Administration.Keyspace.GetUsageAsync(cancellationToken: Cancellation);
+
+                // A client's probe after a slow call adds a third key.
+                var written = all.HotKeys.Count(key => key.WritesPerSecond > 0);
+                return written == 2 && all is { Users.Count: 2, Addresses: [{ Name: "127.0.0.1" }] };
             },
             TimeSpan.FromMinutes(1),
             Cancellation);
