@@ -24,7 +24,13 @@ internal sealed class RpcMethodMetrics(string service, string method, string typ
 
     public bool IsStream => isStream;
 
+    /// <summary>Whether a call lasts until something else happens, such as the release of a lock.</summary>
+    public bool WaitsByDesign { get; } = isStream || method is "Lock" or "Campaign" or "StoreCreate";
+
     public long Started => Interlocked.Read(ref _started);
+
+    /// <summary>Whether a call has started and not ended. It is not exact while calls start and end.</summary>
+    public bool HasCallsInProgress => _handled.Sum() < Started;
 
     public long MessagesReceived => isStream ? Interlocked.Read(ref _received) : Started;
 

@@ -46,6 +46,9 @@ internal sealed class RpcMetrics
             : null;
     }
 
+    /// <summary>Whether a call is in progress that does not wait by design.</summary>
+    public bool HasShortCallsInProgress => _methods.Values.Any(static method => !method.WaitsByDesign && method.HasCallsInProgress);
+
     public RpcMethodMetrics? Find(string path) => _methods.GetValueOrDefault(path);
 
     /// <summary>Counts a call that has started, and returns its method's counters; null if the path is not a gRPC method.</summary>

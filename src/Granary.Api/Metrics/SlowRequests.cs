@@ -12,8 +12,7 @@ internal sealed partial class SlowRequests(ApiOptions options, ILogger<SlowReque
 
     public void Check(RpcMethodMetrics method, TimeSpan duration, StatusCode code, CallContext call)
     {
-        // These methods wait by design.
-        if (duration <= _lowerThreshold || method.IsStream || method.Method is "Lock" or "Campaign" or "StoreCreate")
+        if (duration <= _lowerThreshold || method.WaitsByDesign)
         {
             return;
         }

@@ -1,13 +1,10 @@
-using System.Runtime;
-using Granary.Grains.KeyRanges;
-
 namespace Granary.Hosting.Lifetime;
 
 /// <summary>
 /// Returns memory to the system after start-up, and after a burst of requests. The runtime collects only when something is allocated, so
 /// their garbage would otherwise stay for as long as the server is idle.
 /// </summary>
-internal sealed class MemoryReturn(ResponseBudget responses, IHostApplicationLifetime lifetime, TimeProvider time) : BackgroundService
+internal sealed class MemoryReturn(IServerHeap heap, IHostApplicationLifetime lifetime, TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan AfterStart = TimeSpan.FromSeconds(1);
@@ -27,26 +24,28 @@ internal sealed class MemoryReturn(ResponseBudget responses, IHostApplicationLif
     // Heartbeats, metrics and a few requests per second stay below this rate.
     private const long IdleBytesPerSecond = 256L << 10;
 
-    private static long CommittedBytes => GC.GetGCMemoryInfo().TotalCommittedBytes;
-
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         using var starting = lifetime.ApplicationStarted.Register(started.SetResult);
         await started.Task.WaitAsync(stoppingToken);
+
+        // The start's background work allocates for a moment longer. A server that already has load keeps the few megabytes of its start:
+        // a rolling restart now stops the next member, and the quorum depends on this one.
+        await Task.Delay(AfterStart, time, stoppingToken);
         var kept = 0L;
-        if (await AllocationRate(AfterStart, stoppingToken) <= QuietBytesPerSecond && CommittedBytes <= MaxOfStartBytes)
+        if (await AllocationRate(AfterStart, stoppingToken) <= IdleBytesPerSecond && heap.CommittedBytes <= MaxOfStartBytes)
         {
-            Release();
-            kept = CommittedBytes;
+            heap.Release();
+            kept = heap.CommittedBytes;
         }
 
         while (true)
         {
-            if (IsWorthwhile(await AllocationRate(Interval, stoppingToken), CommittedBytes, kept))
+            if (IsWorthwhile(await AllocationRate(Interval, stoppingToken), heap.CommittedBytes, kept))
             {
-                Release();
-                kept = CommittedBytes;
+                heap.Release();
+                kept = heap.CommittedBytes;
             }
         }
     }
@@ -62,20 +61,12 @@ internal sealed class MemoryReturn(ResponseBudget responses, IHostApplicationLif
         return bytesPerSecond <= QuietBytesPerSecond && committed >= kept + WorthwhileBytes;
     }
 
-    // A large response is sent from memory that is already allocated, so the rate alone would miss it.
+    // The rate alone would miss a large response, which is sent from memory that is already allocated. It would also miss the load of a
+    // server that lacks CPU time, whose pause would last seconds.
     private async Task<double> AllocationRate(TimeSpan duration, CancellationToken cancellationToken)
     {
-        var before = GC.GetTotalAllocatedBytes();
+        var before = heap.AllocatedBytes;
         await Task.Delay(duration, time, cancellationToken);
-        return responses.Bytes == 0 ? (GC.GetTotalAllocatedBytes() - before) / duration.TotalSeconds : double.PositiveInfinity;
-    }
-
-    private void Release()
-    {
-        responses.Chunks.Clear();
-
-        // Release as much memory as possible.
-        GCSettings.LargeObjectHeapCompactionMode = GCLargeObjectHeapCompactionMode.CompactOnce;
-        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        return heap.HasWaitingClients ? double.PositiveInfinity : (heap.AllocatedBytes - before) / duration.TotalSeconds;
     }
 }

@@ -29,7 +29,7 @@ internal static class ProcessComposition
             services.AddSingleton<ISystemdNotifier, RestartingNotifier>();
 
             // This service forces garbage collections, a decision that an embedding application makes for itself.
-            services.AddHostedService<MemoryReturn>();
+            services.AddSingleton<IServerHeap, ServerHeap>().AddHostedService<MemoryReturn>();
         }
 
         HttpComposition.AddTo(services, options);

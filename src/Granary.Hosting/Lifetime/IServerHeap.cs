@@ -1,0 +1,16 @@
+namespace Granary.Hosting.Lifetime;
+
+/// <summary>The managed heap of the server's process, as <see cref="MemoryReturn"/> sees it.</summary>
+internal interface IServerHeap
+{
+    /// <summary>The bytes that the process has allocated since its start.</summary>
+    long AllocatedBytes { get; }
+
+    long CommittedBytes { get; }
+
+    /// <summary>Whether a client now waits for a response, which a collection would delay.</summary>
+    bool HasWaitingClients { get; }
+
+    /// <summary>Pauses the process, and returns as much memory as possible to the system.</summary>
+    void Release();
+}
