@@ -40,27 +40,23 @@ internal sealed class ClusterStateClient(
     /// <param name="timeout">How long to try.</param>
     /// <param name="observed">What <see cref="CatalogGuard"/> should know beyond the members that respond to the leader.</param>
     /// <inheritdoc cref="Read(TimeSpan?)" path="/exception"/>
-    public async Task<ClusterState> Change(
+    public Task<ClusterState> Change(
         Action<ClusterState, StateResult> edit, TimeSpan? timeout = null, MemberObservations? observed = null)
     {
         var start = options.Clock.GetTimestamp();
-        while (true)
-        {
-            var (leader, current) = await Read(start, timeout ?? Times.RequestTimeout);
-            var next = current.Cluster.Clone();
-            edit(next, current);
-            if (next.Equals(current.Cluster))
-            {
-                return next;
-            }
+        return ClusterStateChange.Run(() => Read(start, timeout ?? Times.RequestTimeout), EditAndCheck, Swap);
 
-            CatalogGuard.Check(current.Cluster, next, observed ?? MemberObservations.OfLeader(current));
-            next.Sequence++;
-            if (await Invoke(leader, new PeerRequest { SwapState = next }) is { IsConfirmed: true })
+        void EditAndCheck(ClusterState next, StateResult current)
+        {
+            edit(next, current);
+            if (!next.Equals(current.Cluster))
             {
-                return next;
+                CatalogGuard.Check(current.Cluster, next, observed ?? MemberObservations.OfLeader(current));
             }
         }
+
+        async Task<bool> Swap(ulong leader, ClusterState next) =>
+            await Invoke(leader, new PeerRequest { SwapState = next }) is { IsConfirmed: true };
     }
 
     /// <summary>Polls the state until it satisfies a condition.</summary>
