@@ -7,11 +7,16 @@ namespace Granary.Client.Connections;
 [SuppressMessage("Design", "CA1001", Justification = "All connections close when Endpoints is disposed of.")]
 internal sealed class Endpoint
 {
+    private const int MaxLoggedReasons = 8;
+
     // A balancer may choose the bad member repeatedly, so the first attempts are close together, and do not wait for each other.
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(3));
 
     private readonly Lock _gate = new();
     private readonly Endpoints _all;
+
+    // An outage's first reason is often only a slow probe. A later one names the cause, such as a rejected certificate.
+    private readonly HashSet<string> _loggedReasons = [];
     private volatile Connection _current;
     private volatile bool _isHealthy = true;
     private int _connections;
@@ -44,6 +49,7 @@ internal sealed class Endpoint
 
     public void MarkFailed(Connection connection, string reason)
     {
+        bool wasHealthy;
         lock (_gate)
         {
             if (connection != _current || _all.Closed.IsCancellationRequested)
@@ -57,16 +63,26 @@ internal sealed class Endpoint
                 return;
             }
 
-            if (!_isHealthy)
+            wasHealthy = _isHealthy;
+            if (wasHealthy)
+            {
+                _loggedReasons.Clear();
+                _all.RecordFailure();
+                _isHealthy = false;
+            }
+
+            // Reasons that differ only in a number, such as a timeout, count as one.
+            if (_loggedReasons.Count == MaxLoggedReasons || !_loggedReasons.Add(string.Concat(reason.Where(char.IsLetter))))
             {
                 return;
             }
-
-            _all.RecordFailure();
-            _isHealthy = false;
         }
 
-        _ = BackgroundWork.Run(Recover);
+        if (wasHealthy)
+        {
+            _ = BackgroundWork.Run(Recover);
+        }
+
         _all.Settings.Logger.EndpointFailed(Address, reason);
     }
 
