@@ -30,37 +30,50 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     {
         EtcdException.ThrowIf(request.PeerURLs.Count == 0 || !request.PeerURLs.All(IsPeerUrl) ? EtcdError.BadMemberUrls : null);
         callers.Admin(call);
-        await deadlines.Run(barrier.Pass, call.CancellationToken);
-        var added = await members.Add(request.PeerURLs, request.IsLearner);
-        return new MemberAddResponse { Header = member.Complete(new ResponseHeader()), Member = added, Members = { await members.List(mustBeCurrent: true) } };
+        Member? added = null;
+        var all = await Change(async () => added = await members.Add(request.PeerURLs, request.IsLearner), call);
+        return new MemberAddResponse { Header = member.Complete(new ResponseHeader()), Member = added, Members = { all } };
     }
 
     public async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, CallContext call)
     {
         callers.Admin(call);
-        await deadlines.Run(barrier.Pass, call.CancellationToken);
-        await members.Remove(request.ID);
-        return new MemberRemoveResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
+        var all = await Change(() => members.Remove(request.ID), call);
+        return new MemberRemoveResponse { Header = member.Complete(new ResponseHeader()), Members = { all } };
     }
 
     public async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, CallContext call)
     {
         var caller = callers.Admin(call);
-        await deadlines.Run(barrier.Pass, call.CancellationToken);
-        await members.SetPeerUrls(request.ID, request.PeerURLs, caller);
-        return new MemberUpdateResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
+        var all = await Change(() => members.SetPeerUrls(request.ID, request.PeerURLs, caller), call);
+        return new MemberUpdateResponse { Header = member.Complete(new ResponseHeader()), Members = { all } };
     }
 
     public async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, CallContext call)
     {
         callers.Admin(call);
-        await deadlines.Run(barrier.Pass, call.CancellationToken);
-        await members.Promote(request.ID, call.CancellationToken);
-        return new MemberPromoteResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
+        var all = await Change(() => members.Promote(request.ID, call.CancellationToken), call);
+        return new MemberPromoteResponse { Header = member.Complete(new ResponseHeader()), Members = { all } };
     }
 
     // Accepts only a scheme, a host and a port.
     private static bool IsPeerUrl(string text) =>
         Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https" && url.AbsolutePath == "/" && !text.EndsWith('/')
         && text.LastIndexOf(':') > text.LastIndexOf('/') && url.Host.Length > 0;
+
+    // Returns the members after the change.
+    private async Task<IReadOnlyList<Member>> Change(Func<Task> change, CallContext call)
+    {
+        await deadlines.Run(barrier.Pass, call.CancellationToken);
+        try
+        {
+            await change();
+            return await members.List(mustBeCurrent: true);
+        }
+        catch (EtcdException failure) when (failure.Error == EtcdError.Timeout || failure.Error == EtcdError.Stopped)
+        {
+            // If gRPC repeated the call, it could report a refusal although this attempt takes effect.
+            throw new EtcdException(failure.Error, outcomeUnknown: true);
+        }
+    }
 }

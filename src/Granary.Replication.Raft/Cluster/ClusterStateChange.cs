@@ -12,7 +12,7 @@ internal static class ClusterStateChange
     /// <summary>Returns the new state.</summary>
     /// <param name="read">Returns the leader and the current state. It throws when the change has taken too long.</param>
     /// <param name="edit">Modifies a copy of the current state, or throws to refuse the change.</param>
-    /// <param name="swap">Sends a state to a leader, and returns whether that has confirmed it.</param>
+    /// <param name="swap">Sends a state to a leader, and returns whether the leader has confirmed it.</param>
     public static async Task<ClusterState> Run(
         Func<Task<(ulong Leader, StateResult Result)>> read,
         Action<ClusterState, StateResult> edit,

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Api;
 using Granary.Api.Calls;
+using Granary.Api.Membership;
 using Granary.Api.Pipeline;
 using Granary.Api.Routing;
 using Granary.Grains.KeyRanges;
@@ -61,7 +62,7 @@ public sealed class RequestTimeoutTests : IAsyncLifetime
         _server = await PipelineServer.Start(store =>
         {
             _log = new ScriptedCommitLog(store.Storage!.Log);
-            store.Registrations.AddSingleton<ICommitLog>(_log);
+            store.Registrations.AddSingleton<ICommitLog>(_log).AddSingleton<IClusterGrowth>(new StalledEngine());
             store.Registrations.AddSingleton(
                 provider => new RequestDeadlines(provider.GetRequiredService<ApiOptions>() with { Time = _time }));
         });
@@ -188,6 +189,14 @@ public sealed class RequestTimeoutTests : IAsyncLifetime
         Assert.Null(await waiting);
     }
 
+    [Fact]
+    public async Task A_change_of_members_that_times_out_in_the_engine_has_an_unknown_outcome()
+    {
+        var failure = await Call(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" } });
+
+        Assert.Equal((EtcdError.Timeout, true), (failure?.Error, failure?.OutcomeUnknown));
+    }
+
     private static Task Until(string what, Func<bool> condition) =>
         Eventually.Holds(what, () => Task.FromResult(condition()), Generous, Cancellation);
 
@@ -214,5 +223,14 @@ public sealed class RequestTimeoutTests : IAsyncLifetime
             Assert.Equal(EtcdError.Timeout, failure?.Error);
             Assert.Equal(outcomeUnknown ?? failure!.OutcomeUnknown, failure!.OutcomeUnknown);
         }
+    }
+
+    private sealed class StalledEngine : IClusterGrowth
+    {
+        public IMembers? Members => null;
+
+        public bool HasStarted => false;
+
+        public Task<IMembers> Grow() => throw new EtcdException(EtcdError.Timeout);
     }
 }
