@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.IO.Pipelines;
+using Granary.Api.Metrics;
 using Granary.Hosting.Listening;
 using Granary.Hosting.NamedStores.Replicas;
 using Granary.Hosting.NamedStores.Routing;
@@ -40,6 +41,9 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
     public StoreEnvironment Environment { get; }
 
     public StoreRouter Router { get; }
+
+    /// <summary>The call counters of the open replicas.</summary>
+    public IEnumerable<RpcMetrics> Calls => _runners.Values.Select(static runner => runner.Calls).OfType<RpcMetrics>();
 
     /// <summary>Completes when a stop has closed all replicas. The default store stops only then.</summary>
     public Task Stopped { get; private set; } = Task.CompletedTask;

@@ -1,6 +1,7 @@
 using Granary.Hosting.Engines;
 using Granary.Hosting.Http;
 using Granary.Hosting.Lifetime;
+using Granary.Hosting.Memory;
 using Granary.Hosting.NamedStores;
 using Granary.Hosting.Stores;
 using Granary.Hosting.Tracing;

@@ -1,8 +1,9 @@
-using System.Diagnostics.Metrics;
 using Granary.Api.Metrics;
-using Granary.Api.Pipeline;
-using Granary.Grains.KeyRanges;
-using Granary.Hosting.Lifetime;
+using Granary.Hosting.Memory;
+using Granary.Hosting.NamedStores;
+using Granary.Protos.Admin;
+using Granary.Settings;
+using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting.Internal;
@@ -10,7 +11,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Server.Tests.Capacity;
 
-/// <summary>When a server pauses to return memory.</summary>
+/// <summary>When a server pauses to release memory.</summary>
 public sealed class MemoryReturnTests
 {
     private const long KiB = 1 << 10;
@@ -19,7 +20,7 @@ public sealed class MemoryReturnTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task An_idle_server_returns_the_garbage_of_its_start_once() =>
+    public async Task An_idle_server_releases_the_garbage_of_its_start_once() =>
         Assert.Equal([2], await SecondsOfReleases(new Heap(50 * KiB) { CommittedBytes = 30 * MiB }));
 
     [Fact]
@@ -27,7 +28,7 @@ public sealed class MemoryReturnTests
         Assert.Empty(await SecondsOfReleases(new Heap(MiB) { CommittedBytes = 30 * MiB }));
 
     [Fact]
-    public async Task A_server_under_light_load_returns_the_garbage_of_a_burst() =>
+    public async Task A_server_under_light_load_releases_the_garbage_of_a_burst() =>
         Assert.Equal([12], await SecondsOfReleases(new Heap(MiB) { CommittedBytes = 100 * MiB }));
 
     [Fact]
@@ -38,21 +39,33 @@ public sealed class MemoryReturnTests
     public async Task A_server_that_is_too_slow_to_allocate_much_does_not_pause_while_clients_wait() =>
         Assert.Empty(await SecondsOfReleases(new Heap(50 * KiB) { CommittedBytes = 100 * MiB, HasWaitingClients = true }));
 
-    [Theory]
-    [InlineData("/etcdserverpb.KV/Put", true)]
-    [InlineData("/etcdserverpb.Watch/Watch", false)]
-    [InlineData("/v3lockpb.Lock/Lock", false)]
-    public void A_client_waits_during_a_call_that_should_be_short(string method, bool waits)
+    [Fact]
+    public async Task A_client_waits_during_a_short_call_to_any_store()
     {
-        using var services = new ServiceCollection().AddMetrics().BuildServiceProvider();
-        var calls = new RpcMetrics(EtcdServices.All, services.GetRequiredService<IMeterFactory>(), withDurations: false);
-        var heap = new ServerHeap(new ResponseBudget(MiB, maxReading: 1), calls);
+        var peer = $"http://127.0.0.1:{LoopbackPorts.Take()}";
+        await using var server = await InProcessServer.Start(Cancellation, options => options with
+        {
+            Engine = Engine.Raft,
+            ListenPeerUrls = [ListenUrl.Parse(peer)],
+        });
+        var store = new StoreCreateRequest { Name = "a", Settings = new StoreSettings { Port = LoopbackPorts.Take() } };
+        await new StoreAdmin.StoreAdminClient(server.Channel).StoreCreateAsync(store, cancellationToken: Cancellation);
+        var named = server.Services.GetRequiredService<NamedStoreSet>();
+        await Eventually.Holds("the store is open", () => Task.FromResult(named.Calls.Any()), Generous, Cancellation);
+        var heap = ActivatorUtilities.CreateInstance<ServerHeap>(server.Services);
 
-        var counters = calls.CountStart(method, clientVersion: null)!;
-        Assert.Equal(waits, heap.HasWaitingClients);
+        foreach (var calls in named.Calls.Append(server.Services.GetRequiredService<RpcMetrics>()))
+        {
+            calls.CountStart("/etcdserverpb.Watch/Watch", clientVersion: null);
+            calls.CountStart("/v3lockpb.Lock/Lock", clientVersion: null);
+            Assert.False(heap.HasWaitingClients);
 
-        counters.CountHandled(StatusCode.Cancelled);
-        Assert.False(heap.HasWaitingClients);
+            var puts = calls.CountStart("/etcdserverpb.KV/Put", clientVersion: null)!;
+            Assert.True(heap.HasWaitingClients);
+
+            puts.CountHandled(StatusCode.Cancelled);
+            Assert.False(heap.HasWaitingClients);
+        }
     }
 
     private static async Task<List<double>> SecondsOfReleases(Heap heap)

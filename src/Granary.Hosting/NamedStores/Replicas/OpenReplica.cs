@@ -1,4 +1,5 @@
 using Granary.Api.Membership;
+using Granary.Api.Metrics;
 using Granary.Api.Traffic;
 using Granary.Backup.Uploading;
 using Granary.Grains.KeyRanges;
@@ -60,6 +61,8 @@ internal sealed class OpenReplica : IAsyncDisposable
 
     public BackupMonitor? Backup { get; private set; }
 
+    public RpcMetrics? Calls { get; private set; }
+
     public RaftEngine? Raft => _engine.Raft;
 
     public long ReceivedBytes => Raft?.Member.Fetcher.ReceivedBytes ?? 0;
@@ -76,6 +79,7 @@ internal sealed class OpenReplica : IAsyncDisposable
     {
         await Raft!.Member.Registered.WaitAsync(cancellationToken);
         await OwnThread.Run(Build);
+        Calls = _store.Services.GetRequiredService<RpcMetrics>();
         AdmitGrains(Options.Named!.Id);
         DeferStop(_store.Stop);
         await _store.Start(cancellationToken);

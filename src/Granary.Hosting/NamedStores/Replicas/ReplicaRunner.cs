@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
+using Granary.Api.Metrics;
 using Granary.Backup.Uploading;
 using Granary.Hosting.Data;
 using Granary.Hosting.NamedStores.Routing;
@@ -73,6 +74,9 @@ internal sealed partial class ReplicaRunner : IReplicaHost
 
     /// <summary>Null unless the replica is open.</summary>
     public ReplicaTraffic? Traffic => _isServing ? _open?.Traffic : null;
+
+    /// <summary>Null unless the replica is open.</summary>
+    public RpcMetrics? Calls => _isServing ? _open?.Calls : null;
 
     /// <summary>Whether a client's call could succeed now.</summary>
     public bool HasLeader => Storage is { Leadership.IsLeaderAlive: true } && _open?.Raft is { IsLagging: false };

@@ -1,4 +1,4 @@
-namespace Granary.Hosting.Lifetime;
+namespace Granary.Hosting.Memory;
 
 /// <summary>The managed heap of the server's process, as <see cref="MemoryReturn"/> sees it.</summary>
 internal interface IServerHeap
@@ -8,9 +8,9 @@ internal interface IServerHeap
 
     long CommittedBytes { get; }
 
-    /// <summary>Whether a client now waits for a response, which a collection would delay.</summary>
+    /// <summary>Whether a client of any store waits for a response, which a collection would delay.</summary>
     bool HasWaitingClients { get; }
 
-    /// <summary>Pauses the process, and returns as much memory as possible to the system.</summary>
+    /// <summary>Pauses the process, and releases as much memory as possible.</summary>
     void Release();
 }

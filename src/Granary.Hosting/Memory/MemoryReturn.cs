@@ -1,4 +1,4 @@
-namespace Granary.Hosting.Lifetime;
+namespace Granary.Hosting.Memory;
 
 /// <summary>
 /// Returns memory to the system after start-up, and after a burst of requests. The runtime collects only when something is allocated, so
@@ -30,8 +30,8 @@ internal sealed class MemoryReturn(IServerHeap heap, IHostApplicationLifetime li
         using var starting = lifetime.ApplicationStarted.Register(started.SetResult);
         await started.Task.WaitAsync(stoppingToken);
 
-        // The start's background work allocates for a moment longer. A server that already has load keeps the few megabytes of its start:
-        // a rolling restart now stops the next member, and the quorum depends on this one.
+        // The start's background work allocates for a moment longer. A server that already has load keeps its start-up garbage: in a
+        // rolling restart the next member stops at this moment, and the quorum depends on this one.
         await Task.Delay(AfterStart, time, stoppingToken);
         var kept = 0L;
         if (await AllocationRate(AfterStart, stoppingToken) <= IdleBytesPerSecond && heap.CommittedBytes <= MaxOfStartBytes)
