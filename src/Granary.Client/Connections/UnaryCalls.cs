@@ -78,11 +78,12 @@ internal sealed class UnaryCalls(Endpoints all, Connection connection)
         await call.ResponseAsync.ConfigureAwait(false);
     }
 
-    private static RpcException Explain(RpcException failure, OutgoingRequest outgoing, string? endReason, TimeSpan timeout, bool isEnded)
+    /// <summary>Restates the failure of an attempt with its cause, in a form that shows whether the request was sent.</summary>
+    internal static RpcException Explain(RpcException failure, OutgoingRequest outgoing, string? endReason, TimeSpan timeout, bool isEnded)
     {
         if (failure.StatusCode is not (StatusCode.Cancelled or StatusCode.DeadlineExceeded))
         {
-            return ExplainResponse(failure);
+            return ExplainResponse(failure, outgoing);
         }
 
         if (outgoing.TryAbandon())
@@ -101,13 +102,12 @@ internal sealed class UnaryCalls(Endpoints all, Connection connection)
             return Failure(StatusCode.DeadlineExceeded, $"The server did not respond within {seconds} s.");
         }
 
-        return ExplainResponse(failure);
+        return ExplainResponse(failure, outgoing);
     }
 
-    private static RpcException ExplainResponse(RpcException failure) => failure.Status switch
+    private static RpcException ExplainResponse(RpcException failure, OutgoingRequest outgoing) => failure.Status switch
     {
-        { DebugException: { } cause } when Failures.IsTransportFailure(failure) =>
-            Failure(StatusCode.Unavailable, Failures.IsConnectTimeout(cause) ? ConnectTimedOut : Failures.Describe(cause), cause),
+        { DebugException: { } cause } when Failures.IsTransportFailure(failure) => ExplainTransport(cause, outgoing),
 
         // Only the library's texts identify these cases. An incomplete response is worth a retry on another endpoint.
         { Detail: "No grpc-status found on response." } =>
@@ -120,8 +120,17 @@ internal sealed class UnaryCalls(Endpoints all, Connection connection)
         _ => failure,
     };
 
-    private static RpcException NotSent(string reason) =>
-        Failure(StatusCode.Unavailable, reason, new HttpRequestException(HttpRequestError.ConnectionError));
+    private static RpcException ExplainTransport(Exception cause, OutgoingRequest outgoing)
+    {
+        var reason = Failures.IsConnectTimeout(cause) ? ConnectTimedOut : Failures.Describe(cause);
+        var failure = Failure(StatusCode.Unavailable, reason, cause);
+
+        // When a connection ends, .NET reports the same error for the requests that still wait to be written as for those in flight.
+        return !Failures.IsCertainlyNotSent(failure) && outgoing.TryAbandon() ? NotSent(reason, cause) : failure;
+    }
+
+    private static RpcException NotSent(string reason, Exception? cause = null) =>
+        Failure(StatusCode.Unavailable, reason, new HttpRequestException(HttpRequestError.ConnectionError, cause?.Message, cause));
 
     private static RpcException Failure(StatusCode code, string detail, Exception? cause = null) => new(new Status(code, detail, cause));
 
