@@ -20,9 +20,6 @@ internal sealed class LongRunningCalls : IDisposable
     /// <summary>Whether calls are being ended because the server stops.</summary>
     public bool AreEnding => _stopping.IsCancellationRequested;
 
-    /// <summary>Whether the shutdown has found any calls to end.</summary>
-    public bool HasEndedAny { get; private set; }
-
     /// <summary>
     /// Registers a long-running call. The result is canceled when the client disconnects, the deadline passes or the server stops.
     /// </summary>
@@ -42,13 +39,12 @@ internal sealed class LongRunningCalls : IDisposable
         var before = Volatile.Read(ref _count);
         await _stopping.CancelAsync();
         var remaining = Volatile.Read(ref _count);
-        HasEndedAny = before > 0 || remaining > 0;
         if (remaining > 0)
         {
             await _none.Task.WaitAsync(WaitTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        if (HasEndedAny)
+        if (before > 0 || remaining > 0)
         {
             await Task.Delay(WriteTime);
         }

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace Granary.Hosting.Listening;
 
@@ -16,7 +15,7 @@ internal sealed class LateFrameTransport(IDuplexPipe inner, LateFrames frames) :
     public static async Task Serve(ConnectionContext connection, ConnectionDelegate next)
     {
         var transport = connection.Transport;
-        if (connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol.Span.SequenceEqual("h2"u8) is true)
+        if (connection.IsHttp2())
         {
             connection.Transport = new LateFrameTransport(transport, new LateFrames());
         }

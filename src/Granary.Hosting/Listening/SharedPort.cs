@@ -54,13 +54,13 @@ internal static class SharedPort
                 }
             }
 
-            await next(connection);
-            if (isHttp2)
-            {
-                await LingeringClose.Wait(connection, calls);
-            }
+            await (isHttp2 ? LingeringClose.Serve(connection, next, calls) : next(connection));
         });
     }
+
+    /// <summary>Whether a connection that has passed <see cref="ServeBoth"/> uses HTTP/2.</summary>
+    public static bool IsHttp2(this ConnectionContext connection) =>
+        connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol.Span.SequenceEqual("h2"u8) is true;
 
     private static async ValueTask<bool> BeginsWithPreface(PipeReader input, CancellationToken cancellationToken)
     {

@@ -3,7 +3,6 @@ using Granary.Api.Calls;
 using Granary.Hosting.Listening;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
-using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace Granary.Hosting.NamedStores.Routing;
 
@@ -47,10 +46,13 @@ internal sealed class ReplicaClients(Func<RequestDelegate> createHandler)
             connection.Features.Set(_route.Value);
             await Traffic.Serve(connection, next);
 
-            // A relay may still be forwarding an HTTP/2 client's frames. If that fails, it drops the last responses.
-            var isRelayEnding = connection is RelayedConnection relayed && (relayed.IsClosing || !IsOpen)
-                && connection.Features.Get<ITlsApplicationProtocolFeature>() is not null;
-            await (isRelayEnding ? LingeringClose.Wait(connection) : LingeringClose.Wait(connection, Calls));
+            // A relay may also still be forwarding an HTTP/2 client's frames. If that fails, it drops the last responses.
+            var isClosing = !IsOpen || connection is RelayedConnection { IsClosing: true };
+            if (isClosing && connection.IsHttp2())
+            {
+                await LingeringClose.Wait(connection);
+            }
+
             return true;
         }
         finally
