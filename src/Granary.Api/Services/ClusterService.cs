@@ -65,15 +65,7 @@ internal sealed class ClusterService(Callers callers, ReadBarrier barrier, Local
     private async Task<IReadOnlyList<Member>> Change(Func<Task> change, CallContext call)
     {
         await deadlines.Run(barrier.Pass, call.CancellationToken);
-        try
-        {
-            await change();
-            return await members.List(mustBeCurrent: true);
-        }
-        catch (EtcdException failure) when (failure.Error == EtcdError.Timeout || failure.Error == EtcdError.Stopped)
-        {
-            // If gRPC repeated the call, it could report a refusal although this attempt takes effect.
-            throw new EtcdException(failure.Error, outcomeUnknown: true);
-        }
+        await change();
+        return await members.List(mustBeCurrent: true);
     }
 }

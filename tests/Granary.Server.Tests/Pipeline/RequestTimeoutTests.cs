@@ -14,6 +14,7 @@ using Granary.Protos;
 using Granary.Protos.Admin;
 using Granary.Protos.Concurrency;
 using Granary.Replication.Commits;
+using Granary.Replication.Engines;
 using Granary.Storage.Replicas;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
@@ -231,6 +232,6 @@ public sealed class RequestTimeoutTests : IAsyncLifetime
 
         public bool HasStarted => false;
 
-        public Task<IMembers> Grow() => throw new EtcdException(EtcdError.Timeout);
+        public Task<IMembers> Grow() => EngineErrors.Map(Task.FromException<IMembers>(new EngineUnavailableException("no leader")));
     }
 }
