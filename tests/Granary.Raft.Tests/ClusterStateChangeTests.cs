@@ -8,6 +8,7 @@ public sealed class ClusterStateChangeTests
 {
     private ClusterState _state = new() { Sequence = 1 };
     private ClusterState? _delayed;
+    private bool _arrivesImmediately;
     private bool _arrivesBeforeNextSwap;
     private int _edits;
 
@@ -42,6 +43,17 @@ public sealed class ClusterStateChangeTests
     }
 
     [Fact]
+    public async Task A_change_whose_confirmation_is_lost_is_not_repeated()
+    {
+        _arrivesImmediately = true;
+
+        var result = await Change(next => next.Members.Add(_edits == 1 ? new MemberRow { Id = 7 } : throw new InvalidOperationException()));
+
+        Assert.Single(result.Members);
+        Assert.Equal(_state, result);
+    }
+
+    [Fact]
     public async Task A_change_that_is_refused_or_unnecessary_from_the_start_sends_nothing()
     {
         await Assert.ThrowsAsync<InvalidOperationException>(() => Change(static _ => throw new InvalidOperationException()));
@@ -70,12 +82,13 @@ public sealed class ClusterStateChangeTests
         }
     }
 
-    // The first swap times out on its way.
+    // The first swap times out.
     private Task<bool> Swap(ulong leader, ClusterState next)
     {
         if (_delayed is null)
         {
             _delayed = next;
+            _state = _arrivesImmediately ? next.Clone() : _state;
             return Task.FromResult(false);
         }
 

@@ -19,9 +19,16 @@ internal static class ClusterStateChange
         Func<ulong, ClusterState, Task<bool>> swap)
     {
         ClusterState? sent = null;
+        ClusterState? edited = null;
         while (true)
         {
             var (leader, current) = await read();
+            if (current.Cluster.Equals(edited))
+            {
+                // Only the confirmation was lost. The edit could refuse to be repeated.
+                return edited!;
+            }
+
             var isSwapPending = sent?.Sequence > current.Cluster.Sequence;
             var next = current.Cluster.Clone();
             try
@@ -30,6 +37,8 @@ internal static class ClusterStateChange
             }
             catch when (isSwapPending)
             {
+                // The caller's results are now those of the refused edit.
+                edited = null;
                 if (await Send(leader, current.Cluster.Clone()))
                 {
                     throw;
@@ -38,6 +47,7 @@ internal static class ClusterStateChange
                 continue;
             }
 
+            edited = next;
             var isSettled = !isSwapPending && next.Equals(current.Cluster);
             if (isSettled || await Send(leader, next))
             {
