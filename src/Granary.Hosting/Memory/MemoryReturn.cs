@@ -4,10 +4,9 @@ namespace Granary.Hosting.Memory;
 /// Returns memory to the system after start-up, and after a burst of requests. The runtime collects only when something is allocated, so
 /// their garbage would otherwise stay for as long as the server is idle.
 /// </summary>
-internal sealed class MemoryReturn(IServerHeap heap, IHostApplicationLifetime lifetime, TimeProvider time) : BackgroundService
+internal sealed class MemoryReturn(IServerHeap heap, TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan AfterStart = TimeSpan.FromSeconds(1);
 
     // A server under light load keeps this much for the next burst. A heap below this size is collected in a few tens of milliseconds.
     private const long WorthwhileBytes = 64L << 20;
@@ -24,28 +23,26 @@ internal sealed class MemoryReturn(IServerHeap heap, IHostApplicationLifetime li
     // Heartbeats, metrics and a few requests per second stay below this rate.
     private const long IdleBytesPerSecond = 256L << 10;
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
-    {
-        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        using var starting = lifetime.ApplicationStarted.Register(started.SetResult);
-        await started.Task.WaitAsync(stoppingToken);
+    private long _keptBytes;
 
-        // The start's background work allocates for a moment longer. A server that already has load keeps its start-up garbage: in a
-        // rolling restart the next member stops at this moment, and the quorum depends on this one.
-        await Task.Delay(AfterStart, time, stoppingToken);
-        var kept = 0L;
-        if (await AllocationRate(AfterStart, stoppingToken) <= IdleBytesPerSecond && heap.CommittedBytes <= MaxOfStartBytes)
+    // The client ports open after this. Later the pause would delay clients, and in a rolling restart the quorum depends on this member.
+    public override Task StartAsync(CancellationToken cancellationToken)
+    {
+        if (heap.CommittedBytes <= MaxOfStartBytes)
         {
-            heap.Release();
-            kept = heap.CommittedBytes;
+            Release();
         }
 
+        return base.StartAsync(cancellationToken);
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
         while (true)
         {
-            if (IsWorthwhile(await AllocationRate(Interval, stoppingToken), heap.CommittedBytes, kept))
+            if (IsWorthwhile(await AllocationRate(stoppingToken), heap.CommittedBytes, _keptBytes))
             {
-                heap.Release();
-                kept = heap.CommittedBytes;
+                Release();
             }
         }
     }
@@ -61,12 +58,18 @@ internal sealed class MemoryReturn(IServerHeap heap, IHostApplicationLifetime li
         return bytesPerSecond <= QuietBytesPerSecond && committed >= kept + WorthwhileBytes;
     }
 
+    private void Release()
+    {
+        heap.Release();
+        _keptBytes = heap.CommittedBytes;
+    }
+
     // The rate alone would miss a large response, which is sent from memory that is already allocated. It would also miss the load of a
     // server that lacks CPU time, whose pause would last seconds.
-    private async Task<double> AllocationRate(TimeSpan duration, CancellationToken cancellationToken)
+    private async Task<double> AllocationRate(CancellationToken cancellationToken)
     {
         var before = heap.AllocatedBytes;
-        await Task.Delay(duration, time, cancellationToken);
-        return heap.HasWaitingClients ? double.PositiveInfinity : (heap.AllocatedBytes - before) / duration.TotalSeconds;
+        await Task.Delay(Interval, time, cancellationToken);
+        return heap.HasWaitingClients ? double.PositiveInfinity : (heap.AllocatedBytes - before) / Interval.TotalSeconds;
     }
 }

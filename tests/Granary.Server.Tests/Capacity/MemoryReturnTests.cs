@@ -6,8 +6,6 @@ using Granary.Settings;
 using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting.Internal;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Server.Tests.Capacity;
 
@@ -20,24 +18,20 @@ public sealed class MemoryReturnTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task An_idle_server_releases_the_garbage_of_its_start_once() =>
-        Assert.Equal([2], await SecondsOfReleases(new Heap(50 * KiB) { CommittedBytes = 30 * MiB }));
-
-    [Fact]
-    public async Task A_server_under_light_load_does_not_pause_for_the_garbage_of_its_start() =>
-        Assert.Empty(await SecondsOfReleases(new Heap(MiB) { CommittedBytes = 30 * MiB }));
+    public async Task A_server_releases_the_garbage_of_its_start_once_before_it_has_clients() =>
+        Assert.Equal([0], await SecondsOfReleases(new Heap(MiB) { CommittedBytes = 30 * MiB }));
 
     [Fact]
     public async Task A_server_under_light_load_releases_the_garbage_of_a_burst() =>
-        Assert.Equal([12], await SecondsOfReleases(new Heap(MiB) { CommittedBytes = 100 * MiB }));
+        Assert.Equal([10], await SecondsOfReleases(new Heap(MiB) { CommittedBytes = 200 * MiB }));
 
     [Fact]
     public async Task A_busy_server_does_not_pause() =>
-        Assert.Empty(await SecondsOfReleases(new Heap(10 * MiB) { CommittedBytes = 100 * MiB }));
+        Assert.Empty(await SecondsOfReleases(new Heap(10 * MiB) { CommittedBytes = 200 * MiB }));
 
     [Fact]
     public async Task A_server_that_is_too_slow_to_allocate_much_does_not_pause_while_clients_wait() =>
-        Assert.Empty(await SecondsOfReleases(new Heap(50 * KiB) { CommittedBytes = 100 * MiB, HasWaitingClients = true }));
+        Assert.Empty(await SecondsOfReleases(new Heap(50 * KiB) { CommittedBytes = 200 * MiB, HasWaitingClients = true }));
 
     [Fact]
     public async Task A_client_waits_during_a_short_call_to_any_store()
@@ -70,10 +64,8 @@ public sealed class MemoryReturnTests
 
     private static async Task<List<double>> SecondsOfReleases(Heap heap)
     {
-        var lifetime = new ApplicationLifetime(NullLogger<ApplicationLifetime>.Instance);
-        using var service = new MemoryReturn(heap, lifetime, heap.Clock);
+        using var service = new MemoryReturn(heap, heap.Clock);
         await service.StartAsync(Cancellation);
-        lifetime.NotifyStarted();
         await heap.Clock.Ended.WaitAsync(Generous, Cancellation);
         await service.StopAsync(Cancellation);
         return heap.Releases;
@@ -85,8 +77,7 @@ public sealed class MemoryReturnTests
 
         public List<double> Releases { get; } = [];
 
-        // As in a real server, the start allocates some more in the first second.
-        public long AllocatedBytes => (long)((bytesPerSecond * Clock.Seconds) + (3 * MiB * Math.Min(Clock.Seconds, 1)));
+        public long AllocatedBytes => (long)(bytesPerSecond * Clock.Seconds);
 
         public long CommittedBytes { get; set; }
 
