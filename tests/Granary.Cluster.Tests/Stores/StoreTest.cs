@@ -24,8 +24,8 @@ public abstract class StoreTest : GroupTest
     protected static async Task AssertFails<T>(AsyncUnaryCall<T> call, StatusCode code, string words)
     {
         var failure = await Assert.ThrowsAsync<RpcException>(() => call.ResponseAsync);
-        Assert.Contains(words, failure.Status.Detail, StringComparison.Ordinal);
-        Assert.Equal(code, failure.StatusCode);
+        var isExpected = failure.StatusCode == code && failure.Status.Detail.Contains(words, StringComparison.Ordinal);
+        Assert.True(isExpected, $"expected {code} with \"{words}\", but got {failure.Status}");
     }
 
     protected static string DirectoryOf(StoreStatus store, Server server) =>
