@@ -142,6 +142,57 @@ public sealed class FullDiskTests
     }
 
     [Fact]
+    public async Task A_slow_watcher_loses_its_compacted_history_before_writes_are_rejected()
+    {
+        await using var server = Server.NotStarted(Product.Granary);
+        using var disk = SmallDisk.Over(server.Home, 2 * Mebibytes);
+        await server.StartAgain(Cancellation);
+        var kv = new KV.KVClient(server.Channel);
+        var maintenance = new Maintenance.MaintenanceClient(server.Channel);
+        var value = new byte[10_000];
+        for (var part = 0; part < 80; part++)
+        {
+            var txn = new TxnRequest();
+            for (var i = 0; i < 100; i++)
+            {
+                Random.Shared.NextBytes(value);
+                txn.Success.Add(new RequestOp { RequestPut = new() { Key = Bytes($"k/{part}/{i}"), Value = ByteString.CopyFrom(value) } });
+            }
+
+            await kv.TxnAsync(txn, cancellationToken: Cancellation);
+        }
+
+        // The deletion is too large for live delivery, so the watcher pins its history.
+        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Cancellation);
+        var create = new WatchCreateRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0"), PrevKv = true, Fragment = true };
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
+        await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = create.Key, RangeEnd = create.RangeEnd }, cancellationToken: Cancellation);
+        Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
+        var revision = (await kv.PutAsync(new PutRequest { Key = Bytes("later") }, cancellationToken: Cancellation)).Header.Revision;
+        await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Cancellation);
+        var storeBytes = (await maintenance.StatusAsync(new(), cancellationToken: Cancellation)).DbSize;
+
+        var request = new CompactionRequest { Revision = revision, Physical = true };
+        var compaction = kv.CompactAsync(request, cancellationToken: Cancellation).ResponseAsync;
+        while (watch.ResponseStream.Current.Fragment)
+        {
+            if (!compaction.IsCompleted)
+            {
+                // The server releases some of its own space, so the disk is refilled each time.
+                disk.Fill(leaving: SegmentLogOptions.ReservedDiskBytes + (storeBytes * 3 / 2));
+                Assert.False(await IsRefused(server));
+                await Task.Delay(TimeSpan.FromSeconds(0.5), Cancellation);
+            }
+
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
+        }
+
+        Assert.Equal(revision, watch.ResponseStream.Current.CompactRevision);
+        await compaction;
+    }
+
+    [Fact]
     [Needs(Need.Etcd)]
     public async Task A_restore_and_an_import_report_a_full_disk_in_one_line_and_leave_no_files()
     {

@@ -78,6 +78,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
             {
                 HasSpaceForHistory = () => Capacity() != DiskCapacity.Compactions,
             };
+            Replica.Pin.HasSpace = space.HasSpaceForPinnedHistory;
             lagging.OnDrained = Replica.Refresh;
         }
         catch

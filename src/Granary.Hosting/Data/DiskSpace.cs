@@ -63,6 +63,10 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     /// <summary>Whether a temporary file may grow without causing writes to be rejected.</summary>
     public bool HasSpaceForTemporary() => CanRewrite(SpareBytes - TemporaryMarginBytes);
 
+    /// <summary>Whether compacted history may stay for lagging watchers.</summary>
+    /// <remarks>It requires twice the reserve for rewrites, so that writes continue while the history is removed.</remarks>
+    public bool HasSpaceForPinnedHistory() => CanRewrite(SpareBytes / 2);
+
     /// <summary>Whether another store may open without causing writes to be rejected. The second one raises the reserve.</summary>
     public bool HasSpaceForAnotherStore() => CanRewrite(SpareBytes - TemporaryMarginBytes, addedStores: 1);
 

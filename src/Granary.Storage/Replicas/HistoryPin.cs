@@ -2,7 +2,7 @@ namespace Granary.Storage.Replicas;
 
 /// <summary>
 /// Delays the physical removal of compacted history for watchers that lag through no fault of their client, for example because a commit
-/// was too large to deliver. The history stays pinned for as long as they make progress.
+/// was too large to deliver. The history stays pinned for as long as they make progress and the disk has space for it.
 /// </summary>
 public sealed class HistoryPin(TimeProvider time)
 {
@@ -19,6 +19,12 @@ public sealed class HistoryPin(TimeProvider time)
     private long _pinnedSince;
     private long _removed = -1;
 
+    // Whether the disk was short of space when a compaction last found pinned history.
+    private bool _isSpaceShort;
+
+    /// <summary>Returns whether the disk has space for more pinned history. If not, a watcher's progress does not extend its pin.</summary>
+    public Func<bool> HasSpace { get; set; } = static () => true;
+
     /// <summary>Records the hub's progress.</summary>
     /// <param name="position">The last revision delivered, or null if there is no hub.</param>
     /// <param name="pinned">The oldest revision that a pending catch-up pins, or null if there is none.</param>
@@ -29,7 +35,12 @@ public sealed class HistoryPin(TimeProvider time)
         {
             // Separate timers, because live delivery continues even while the watchers that pin history read nothing.
             _undeliveredSince = _position == position ? _undeliveredSince : 0;
-            _pinnedSince = _pinned == pinned && _steps == steps ? _pinnedSince : 0;
+            var hasProgressed = _pinned != pinned || _steps != steps;
+            if (pinned is null || (hasProgressed && !_isSpaceShort))
+            {
+                _pinnedSince = 0;
+            }
+
             (_position, _pinned, _steps) = (position, pinned, steps);
         }
     }
@@ -49,8 +60,11 @@ public sealed class HistoryPin(TimeProvider time)
     /// </summary>
     public bool TryRemove(long revision)
     {
+        // The disk is measured outside the lock, which the hub takes for every commit.
+        var isSpaceShort = IsPinned(revision) && !HasSpace();
         lock (_gate)
         {
+            _isSpaceShort = isSpaceShort;
             if ((_position < revision && IsWaitedFor(ref _undeliveredSince)) || (_pinned <= revision && IsWaitedFor(ref _pinnedSince)))
             {
                 return false;
@@ -58,6 +72,14 @@ public sealed class HistoryPin(TimeProvider time)
 
             _removed = Math.Max(_removed, revision);
             return true;
+        }
+    }
+
+    private bool IsPinned(long revision)
+    {
+        lock (_gate)
+        {
+            return _pinned <= revision;
         }
     }
 

@@ -41,6 +41,38 @@ public sealed class HistoryPinTests
     }
 
     [Fact]
+    public void On_a_nearly_full_disk_each_pin_lasts_ten_seconds_despite_progress()
+    {
+        var pin = new HistoryPin(_time) { HasSpace = () => false };
+        foreach (var revision in new[] { 10, 20 })
+        {
+            for (var step = 0; step < 4; step++)
+            {
+                pin.Update(position: 30, pinned: revision - 5 + step, step);
+                Assert.False(pin.TryRemove(revision));
+                _time.Advance(PinTimeout / 4);
+            }
+
+            pin.Update(position: 30, pinned: revision - 1, steps: 4);
+            Assert.True(pin.TryRemove(revision));
+            pin.Update(position: 30, pinned: null, steps: 4);
+        }
+    }
+
+    [Fact]
+    public void Progress_extends_a_pin_again_once_the_disk_has_space()
+    {
+        var pin = new HistoryPin(_time);
+        for (var step = 0; step < 20; step++)
+        {
+            pin.HasSpace = () => step % 2 == 0;
+            pin.Update(position: 10, pinned: 5, step);
+            Assert.False(pin.TryRemove(8));
+            _time.Advance(PinTimeout / 4);
+        }
+    }
+
+    [Fact]
     public void Compaction_waits_for_undelivered_revisions_while_delivery_advances()
     {
         var pin = new HistoryPin(_time);
