@@ -71,7 +71,9 @@ internal static class MetricsExtensions
             {
                 prometheus.ScopeInfoEnabled = false;
                 prometheus.TargetInfoEnabled = false;
-                prometheus.ScrapeResponseCacheDurationMilliseconds = 100;
+
+                // As in etcd, a scrape shows the effect of a call that has returned, such as a transfer of the leadership.
+                prometheus.ScrapeResponseCacheDurationMilliseconds = 0;
             });
         });
     }

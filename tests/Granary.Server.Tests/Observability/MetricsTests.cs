@@ -299,6 +299,34 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
+    public async Task A_scrape_shows_the_write_that_has_just_preceded_it()
+    {
+        await using var server = await InProcessServer.Start(Cancellation);
+        for (var i = 0; i < 20; i++)
+        {
+            var put = await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Cancellation);
+            var page = await Http.GetStringAsync(server.Address + "/metrics", Cancellation);
+            Assert.Equal(put.Header.Revision, Value(page, "etcd_debugging_mvcc_current_revision"));
+        }
+    }
+
+    // The exporter writes every page into the same buffer.
+    [Fact]
+    public async Task Concurrent_scrapes_each_get_a_whole_page()
+    {
+        await using var server = await InProcessServer.Start(Cancellation);
+        var options = new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = Cancellation };
+        var expected = Names(await Http.GetStringAsync(server.Address + "/metrics", Cancellation));
+        Assert.Contains("etcd_server_is_leader", expected);
+        await Parallel.ForAsync(0, 80, options, async (_, cancellationToken) =>
+        {
+            var page = await Http.GetStringAsync(server.Address + "/metrics", cancellationToken);
+            Assert.Empty(expected.Except(Names(page)));
+            Assert.Equal(1, Value(page, "etcd_server_is_leader"));
+        });
+    }
+
+    [Fact]
     public async Task Two_servers_in_one_process_export_only_their_own_measurements()
     {
         await using var idle = await InProcessServer.Start(Cancellation);

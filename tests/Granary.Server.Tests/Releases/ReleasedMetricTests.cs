@@ -138,7 +138,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
 
     private static async Task AssertExported(ServerProcess server, IEnumerable<ReleasedMetric> expected, params string[] conditions)
     {
-        // Some measurements are recorded after the response, and the exporter caches its page.
+        // Some measurements are recorded after the response.
         List<ReleasedMetric> missing = [];
         try
         {
