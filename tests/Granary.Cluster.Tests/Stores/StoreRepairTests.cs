@@ -72,6 +72,7 @@ public sealed class StoreRepairTests : StoreTest
     }
 
     [Fact, Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
     public async Task A_promoted_learner_takes_the_vote_of_a_failed_voter_until_that_returns()
     {
         var first = await Found(3);
