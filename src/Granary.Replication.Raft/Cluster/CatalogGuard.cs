@@ -62,8 +62,19 @@ internal static class CatalogGuard
             return $"has replicas of named stores ({live}): run `granary store drain {before.NameOf(member)}` first";
         }
 
-        var kept = hosted.Find(store => store.Voters().Count(Remains) <= store.Replicas.Count / 2);
+        var kept = hosted.Find(store => store.Replicas.Sum(Weight) <= 0);
         return kept is null ? null : $"has a replica that the deleted store {kept.Name} needs: undelete or purge that store first";
+
+        // A deleted store's replicas are closed, and do not report its voters. The majority must hold whichever of the uncertain ones vote.
+        int Weight(ReplicaRow replica)
+        {
+            if (!replica.ServesClients() || !Remains(replica))
+            {
+                return -1;
+            }
+
+            return replica.HasConfirmedVote() ? 1 : 0;
+        }
 
         // Another member that is down may never return, so it cannot stand in for a running one.
         bool Remains(ReplicaRow replica) => Stays(after, replica.Host) && (observed.IsUp(replica.Host) || !observed.IsUp(member));

@@ -37,6 +37,25 @@ internal static class StoreRows
     /// <summary>Whether a replica may lose its vote while it does not respond: it is not established yet, or is on its way out.</summary>
     public static bool IsDispensable(this ReplicaRow replica) => replica.Phase != ReplicaPhase.Serving;
 
+    /// <summary>Whether a replica is known to vote, even if none runs that could report Raft's voters.</summary>
+    public static bool HasConfirmedVote(this ReplicaRow replica) => replica is { Phase: ReplicaPhase.Serving, IsVoteUnconfirmed: false };
+
+    /// <summary>Returns a replaced replica to serving. It may have lost its vote meanwhile.</summary>
+    public static void Reinstate(this ReplicaRow replica)
+    {
+        replica.Phase = ReplicaPhase.Serving;
+        replica.IsVoteUnconfirmed = true;
+    }
+
+    /// <summary>Records which of the reinstated replicas are among Raft's voters.</summary>
+    public static void ConfirmVotes(this StoreRow store, IEnumerable<ulong> voters)
+    {
+        foreach (var replica in store.Replicas.Where(replica => voters.Contains(replica.Id)))
+        {
+            replica.IsVoteUnconfirmed = false;
+        }
+    }
+
     /// <summary>The replicas for which a single voter waits. A store that admits no clients yet has no availability to protect.</summary>
     public static IEnumerable<ReplicaRow> ExpectedVoters(this StoreRow store) => store.IsReady ? store.Planned() : [];
 

@@ -155,8 +155,15 @@ internal sealed class CatalogEdit(ClusterState state, MemberObservations observe
 
             foreach (var replaced in store.Replicas.Where(static replica => replica.Phase == ReplicaPhase.Replaced))
             {
-                // Its successor's host may have been removed.
-                replaced.Phase = serving > 0 ? ReplicaPhase.Leaving : ReplicaPhase.Serving;
+                if (serving > 0)
+                {
+                    replaced.Phase = ReplicaPhase.Leaving;
+                }
+                else
+                {
+                    // Its successor's host has been removed.
+                    replaced.Reinstate();
+                }
             }
         }
     }

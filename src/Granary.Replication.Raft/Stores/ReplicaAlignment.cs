@@ -51,7 +51,16 @@ internal sealed class ReplicaAlignment(StoreCatalog catalog, RaftEngine engine)
             }
         }
 
-        return await _leader.Step(store, cancellationToken) && leaving.Count == 0 && store.IsReady && !isRetiring;
+        var unconfirmed = store.Replicas.Where(static replica => replica.IsVoteUnconfirmed).ToList();
+        if (isLeader && unconfirmed.Exists(replica => _member.Log.Voters.Ids.Contains(replica.Id)))
+        {
+            // The read proves that this member is still the leader.
+            var current = await _member.State.Read().WaitAsync(cancellationToken);
+            await catalog.Change(edit => edit.State.FindStore(engine.ClusterId)?.ConfirmVotes(current.Voters), cancellationToken);
+        }
+
+        var isComplete = leaving.Count == 0 && unconfirmed.Count == 0 && store.IsReady && !isRetiring;
+        return await _leader.Step(store, cancellationToken) && isComplete;
     }
 
     private void MarkServing(CatalogEdit edit)

@@ -223,7 +223,7 @@ internal sealed class StorePlacement(ClusterState state, MemberObservations obse
 
         if (store.ReplicaOn(to) is { } returning)
         {
-            returning.Phase = ReplicaPhase.Serving;
+            returning.Reinstate();
         }
         else if (to != 0)
         {

@@ -76,6 +76,41 @@ public sealed class StoreMoveTests : StoreTest
     }
 
     [Fact, Trait(Tier.Name, Tier.Full)]
+    public async Task A_replica_that_was_moved_back_counts_for_the_majority_of_its_deleted_store()
+    {
+        await Found(4);
+        var store = await Create("a");
+        var hosts = HostsOf(store);
+        var target = Members.Except(hosts).Single();
+
+        // A file in place of the replica's directory keeps the move from completing.
+        Directory.CreateDirectory(Path.GetDirectoryName(DirectoryOf(store, target))!);
+        await File.WriteAllTextAsync(DirectoryOf(store, target), "", Cancellation);
+        await Move("a", hosts[0], target);
+        await Move("a", target, hosts[0]);
+
+        var cluster = new Protos.Cluster.ClusterClient(target.Channel);
+        var removal = new MemberRemoveRequest { ID = (await StatusOf(hosts[1])).Header.MemberId };
+        await Eventually.Holds("another host of the deleted store can be removed", TryRemove, Generous, Cancellation);
+
+        async Task<bool> TryRemove()
+        {
+            await Stores.AwaitReady("a", Cancellation);
+            await Admin.StoreDeleteAsync(new() { Name = "a" }, Call);
+            try
+            {
+                await Retried(async () => await cluster.MemberRemoveAsync(removal, Call));
+                return true;
+            }
+            catch (RpcException exception) when (exception.Status.Detail.Contains("deleted store", StringComparison.Ordinal))
+            {
+                await Admin.StoreUndeleteAsync(new() { Name = "a" }, Call);
+                return false;
+            }
+        }
+    }
+
+    [Fact, Trait(Tier.Name, Tier.Full)]
     public async Task A_single_server_that_has_grown_hosts_stores_and_a_rebalance_spreads_them()
     {
         var group = NewGroup("--store-repair-delay=off");

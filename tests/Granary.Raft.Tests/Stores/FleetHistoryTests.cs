@@ -40,6 +40,7 @@ public sealed class FleetHistoryTests
             _fleet.Damaged.Clear();
             _fleet.Settle();
             Assert.All(_fleet.Health, static health => Assert.True(IsComplete(health)));
+            Assert.DoesNotContain(_fleet.State.LiveStores().SelectMany(StoreRows.Voters), static replica => replica.IsVoteUnconfirmed);
         }
 
         Reason[] expected = [Reason.None, Reason.NoReplica, Reason.NoQuorum, Reason.Recovering, Reason.MissingReplicas];
@@ -142,7 +143,7 @@ public sealed class FleetHistoryTests
         // The successor of a single voter is needed from its first vote on.
         var safe = before.FindAll(store => store.IsReady && _fleet.SurvivesAnyTarget(store) && !IsSuccession(store));
         change();
-        Assert.All(before, store => Assert.True(_fleet.HasQuorum(After(store))));
+        Assert.All(before, store => Assert.True(_fleet.HasQuorum(After(store)), $"{store} became {After(store)}"));
         Assert.All(safe, store => Assert.True(_fleet.SurvivesAnyTarget(After(store)), $"{store} became {After(store)}"));
 
         StoreRow After(StoreRow store) => _fleet.State.Stores.Single(after => after.Id == store.Id);

@@ -163,6 +163,7 @@ internal sealed class SimulatedFleet
 
         if (!store.IsForced && HasQuorum(store) && VotersOf(store).First(Runs).Id == replica.Id)
         {
+            store.ConfirmVotes(_voting);
             AlignVotes(store);
         }
     }

@@ -183,6 +183,36 @@ public sealed class StorePlacementTests
     }
 
     [Fact]
+    public void A_deleted_store_does_not_rely_on_a_replica_that_was_moved_back_until_that_votes_again()
+    {
+        _fleet.AddMembers(3);
+        _fleet.CreateStores(1, replicas: 3);
+        _fleet.Down[3] = TimeSpan.Zero;
+        _fleet.AddMembers(1);
+        _fleet.Move("s0", "m3", "m4");
+        for (var step = 0; step < 3; step++)
+        {
+            _fleet.Step(4);
+            _fleet.Step(1);
+        }
+
+        _fleet.Down.Remove(3);
+        _fleet.Move("s0", "m4", "m3");
+        _fleet.Step(4);
+        Assert.Equal((3, 2), (_fleet.First.Replicas.Count, _fleet.VotersOf(_fleet.First).Count));
+
+        _fleet.First.PurgeAt = 1;
+        var refusal = Assert.Throws<EtcdException>(() => _fleet.Edit(static edit => edit.State.RemoveMember(1)));
+        Assert.Contains("undelete or purge", refusal.Message, StringComparison.Ordinal);
+
+        _fleet.First.PurgeAt = 0;
+        _fleet.Settle();
+        _fleet.First.PurgeAt = 1;
+        _fleet.Edit(static edit => edit.State.RemoveMember(1));
+        Assert.True(_fleet.HasQuorum(_fleet.First));
+    }
+
+    [Fact]
     public void A_released_port_is_chosen_only_on_request_and_the_oldest_first()
     {
         _fleet.AddMembers(1);
