@@ -25,7 +25,7 @@ public static class GrainCallClientExtensions
         builder.Services.AllowClientExceptions();
         builder.Services.TryAddSingleton<IGranaryClient>(static services => new GranaryClient(
             new GrainCalls(
-                services.GetRequiredService<IGrainFactory>(),
+                new CallGrains(services.GetRequiredService<IGrainFactory>()),
                 services.GetRequiredService<IOptions<GrainCallClientOptions>>().Value,
                 services.GetRequiredService<IOptions<StaticGatewayListProviderOptions>>().Value.Gateways.Count,
                 services.GetRequiredService<IOptions<ClientMessagingOptions>>().Value.MaxMessageBodySize,

@@ -11,12 +11,12 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Client;
 
 /// <summary>The client's transport over grain calls.</summary>
-/// <param name="grains">The Orleans client.</param>
+/// <param name="store">Reaches the grains that serve the calls.</param>
 /// <param name="options">The client's options.</param>
 /// <param name="gateways">The number of gateways.</param>
 /// <param name="maxMessageBytes">The size limit of the Orleans client's messages.</param>
 /// <param name="time">The clock of timeouts.</param>
-internal sealed class GrainCalls(IGrainFactory grains, GrainCallClientOptions options, int gateways, int maxMessageBytes, TimeProvider time)
+internal sealed class GrainCalls(ICallGrains store, GrainCallClientOptions options, int gateways, int maxMessageBytes, TimeProvider time)
     : DirectCalls(options.CallTimeout, time)
 {
     // The number of keys that clients use, which bounds the number of grains on a silo.
@@ -49,7 +49,7 @@ internal sealed class GrainCalls(IGrainFactory grains, GrainCallClientOptions op
         timeout = CanTimeOutEarly(method.Kind) ? timeout / 2 : timeout;
         try
         {
-            var response = await Invoke(token => grains.GetGrain<IUnaryCallGrain>(key).Call(sent, timeout, new Delivery(), token), timeout + Grace, cancellationToken)
+            var response = await Invoke(token => store.Call(key, sent, timeout, token), timeout + Grace, cancellationToken)
                 .ConfigureAwait(false);
             return method.Parser.ParseFrom(response.Messages[0]);
         }
@@ -82,7 +82,7 @@ internal sealed class GrainCalls(IGrainFactory grains, GrainCallClientOptions op
                 {
                     var opening = response is null ? Wrap(method, request) : null;
                     response = await Invoke(
-                        token => opening is null ? Grain().Read(new Delivery(), token) : Grain().Open(opening, new Delivery(), token),
+                        token => opening is null ? store.Read(key, token) : store.Open(key, opening, token),
                         IStreamCallGrain.PollTime + CallTimeout,
                         cancellationToken).ConfigureAwait(false);
                 }
@@ -113,12 +113,10 @@ internal sealed class GrainCalls(IGrainFactory grains, GrainCallClientOptions op
             }
         }
 
-        IStreamCallGrain Grain() => grains.GetGrain<IStreamCallGrain>(key);
-
         async Task Close()
         {
             RequestContext.Clear();
-            await Grain().Close().ConfigureAwait(false);
+            await store.Close(key).ConfigureAwait(false);
         }
     }
 

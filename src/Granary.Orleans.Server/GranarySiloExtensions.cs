@@ -3,6 +3,7 @@ using Granary.Hosting.Membership;
 using Granary.Orleans;
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Server.KeyStreams;
+using Granary.Orleans.Server.Relay;
 using Granary.Orleans.Server.Silos;
 using Granary.Orleans.Server.Stores;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -57,6 +58,7 @@ public static class GranarySiloExtensions
         SuccessorConnections.AddTo(services);
         GrainSeparation.KeepApplication(silo);
         Observability.AddTo(silo);
+        RelayComposition.AddTo(services);
         KeyStreamComposition.AddTo(silo);
         return silo;
     }

@@ -18,6 +18,11 @@ internal sealed class PostgresMemberRegistry(PostgresDatabase database, bool hol
     public Task<RegisteredMember> Join(RegisteredMember member) =>
         database.Attempt(session => PostgresMembers.Join(session, database, member, holdsUpgrade));
 
+    public Task PublishSecret(ulong id, byte[] secret) =>
+        database.Attempt(session => PostgresMembers.PublishSecret(session, database, id, secret));
+
+    public Task<byte[]?> ReadSecret(ulong id) => database.Attempt(session => PostgresMembers.Secret(session, database, id));
+
     public Task<RegisteredMember> Add(IReadOnlyList<string> peerUrls, int? maxLearners) => database.Attempt(session => PostgresMembers.Add(session, database, peerUrls, maxLearners));
 
     public Task<RegisteredMember> SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls) => database.Attempt(session => PostgresMembers.SetPeerUrls(session, database, id, peerUrls));

@@ -11,6 +11,9 @@ internal static class PostgresMembers
 {
     private const string Columns = "id, name, peer_urls, client_urls, silo, process, is_learner, release, max_version";
 
+    // Secrets are rows of the certificates' table, so they need no new schema. To earlier releases, they are hashes that match nothing.
+    private const string SecretPrefix = "secret=";
+
     public static IReadOnlyList<RegisteredMember> Read(PostgresSession session, PostgresDatabase database) =>
         session.Sql($"SELECT {Columns} FROM {database.Members} ORDER BY id").Rows(Member);
 
@@ -77,7 +80,19 @@ internal static class PostgresMembers
         session.Sql($"INSERT INTO {database.MemberCertificates} (name, sha256) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET sha256 = $2", name, sha256).Execute();
 
     public static IReadOnlySet<string> Certificates(PostgresSession session, PostgresDatabase database) =>
-        session.Sql($"SELECT sha256 FROM {database.MemberCertificates}").Rows(static row => row.GetString(0)).ToHashSet();
+        session.Sql($"SELECT sha256 FROM {database.MemberCertificates} WHERE NOT starts_with(name, $1)", SecretPrefix)
+            .Rows(static row => row.GetString(0)).ToHashSet();
+
+    public static int PublishSecret(PostgresSession session, PostgresDatabase database, ulong id, byte[] secret) =>
+        RegisterCertificate(session, database, SecretName(id), Convert.ToHexString(secret));
+
+    public static byte[]? Secret(PostgresSession session, PostgresDatabase database, ulong id)
+    {
+        var statement = session.Sql(
+            $"SELECT sha256 FROM {database.MemberCertificates} WHERE name = $1 AND EXISTS (SELECT 1 FROM {database.Members} WHERE id = $2)",
+            [SecretName(id), (long)id]);
+        return statement.Rows(static row => Convert.FromHexString(row.GetString(0))).SingleOrDefault();
+    }
 
     /// <summary>Returns the member that this process is.</summary>
     /// <exception cref="EngineFailedException">The member was removed or replaced.</exception>
@@ -103,6 +118,8 @@ internal static class PostgresMembers
             return changed;
         });
     }
+
+    private static string SecretName(ulong id) => $"{SecretPrefix}{id:x}";
 
     private static RegisteredMember Find(IReadOnlyList<RegisteredMember> members, ulong id) =>
         members.FirstOrDefault(member => member.Id == id) ?? throw new EtcdException(EtcdError.MemberNotFound);

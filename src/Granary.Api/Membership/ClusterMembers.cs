@@ -25,6 +25,8 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
 
     public IReadOnlyList<RegisteredMember> LastKnown => directory.LastKnown;
 
+    public IMemberRegistry Registry => registry;
+
     public async Task<IReadOnlyList<Member>> List(bool mustBeCurrent)
     {
         if (mustBeCurrent)

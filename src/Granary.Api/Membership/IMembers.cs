@@ -22,6 +22,9 @@ internal interface IMembers
     /// <summary>The members as of about a second ago; empty for a single server.</summary>
     IReadOnlyList<RegisteredMember> LastKnown { get; }
 
+    /// <summary>The registry of the default store's cluster; null for a single server and for a named store.</summary>
+    IMemberRegistry? Registry => null;
+
     /// <param name="mustBeCurrent">False if the last known list is acceptable while the registry is unavailable or slow.</param>
     Task<IReadOnlyList<Member>> List(bool mustBeCurrent);
 

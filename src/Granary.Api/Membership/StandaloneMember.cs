@@ -29,6 +29,8 @@ internal sealed class StandaloneMember(
 
     public IReadOnlyList<RegisteredMember> LastKnown => Cluster?.LastKnown ?? [];
 
+    public IMemberRegistry? Registry => Cluster?.Registry;
+
     private IMembers? Cluster => growth?.Members;
 
     private IReadOnlyList<string> PeerUrls => replica.State.PeerUrls ?? options.AdvertisedPeerUrls;

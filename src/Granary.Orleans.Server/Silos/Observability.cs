@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Orleans.Server.Stores;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
@@ -43,8 +44,22 @@ internal static class Observability
     {
         if (!health.Registrations.Any(static check => check.Name.Equals(CheckName, StringComparison.OrdinalIgnoreCase)))
         {
-            health.Registrations.Add(new HealthCheckRegistration(
-                CheckName, static all => new GranaryHealthCheck(all.GetRequiredService<IGranaryClient>()), failureStatus: null, ["ready"]));
+            health.Registrations.Add(new HealthCheckRegistration(CheckName, CreateCheck, failureStatus: null, ["ready"]));
+        }
+    }
+
+    private static StoreHealthCheck CreateCheck(IServiceProvider services) => new(
+        services.GetRequiredService<ApplicationStore>().Routes, new GranaryHealthCheck(services.GetRequiredService<IGranaryClient>()));
+
+    // An instance whose replica does not serve is not ready, or a rolling deployment would stop the rest of the majority.
+    private sealed class StoreHealthCheck(CallRoutes routes, IHealthCheck store) : IHealthCheck
+    {
+        public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+        {
+            var result = await store.CheckHealthAsync(context, cancellationToken);
+            return routes.Current.Silo is { } silo
+                ? new(context.Registration.FailureStatus, $"This instance's replica does not serve. Its calls go through {silo.Endpoint}.")
+                : result;
         }
     }
 

@@ -16,9 +16,9 @@ internal sealed partial class SiloExit(IFatalErrorHandler orleans, ApplicationSt
         services.Decorate<IFatalErrorHandler>(static (inner, all) => new SiloExit(inner, all.GetRequiredService<ApplicationStore>()));
         services.Decorate<IHostedService>(OrleansInternals.Find(services, OrleansInternals.HostedService), static (silo, provider) =>
         {
-            var server = provider.GetRequiredService<ApplicationStore>().Server;
+            var store = provider.GetRequiredService<ApplicationStore>();
             var logger = provider.GetRequiredService<ILogger<SiloExit>>();
-            return new HostedStep(silo.StartAsync, timeout => Stop(silo, server, logger, timeout));
+            return new HostedStep(silo.StartAsync, timeout => Stop(silo, store, logger, timeout));
         });
     }
 
@@ -32,11 +32,17 @@ internal sealed partial class SiloExit(IFatalErrorHandler orleans, ApplicationSt
     }
 
     // Without a store, Orleans retries its membership writes for minutes after the shutdown timeout.
-    private static async Task Stop(IHostedService silo, SupervisedServer? server, ILogger logger, CancellationToken timeout)
+    private static async Task Stop(IHostedService silo, ApplicationStore store, ILogger logger, CancellationToken timeout)
     {
         var stopping = silo.StopAsync(timeout);
-        await ((Task)Task.WhenAny(stopping, server?.Ended ?? stopping)).WaitAsync(timeout)
+        await ((Task)Task.WhenAny(stopping, store.Server?.Ended ?? stopping)).WaitAsync(timeout)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!stopping.IsCompleted && !timeout.IsCancellationRequested && await store.Routes.Review() is { IsLocal: false })
+        {
+            // The replica has failed, and the grains save through another instance.
+            await stopping.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
         await stopping.WaitAsync(Grace, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (stopping.IsCompleted)
         {

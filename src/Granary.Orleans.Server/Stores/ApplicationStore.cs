@@ -35,6 +35,9 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
     /// <summary>The server, which its first use starts; null if the store is elsewhere.</summary>
     public SupervisedServer? Server => _deployment.Server is null ? null : _server.Value;
 
+    /// <summary>Where the calls of an application with a server in its process go.</summary>
+    public CallRoutes Routes { get; } = new();
+
     public static void AddTo(IServiceCollection services)
     {
         services.AddSingleton<ApplicationStore>();
@@ -52,7 +55,7 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
     {
         if (_deployment.Remote is not { } remote)
         {
-            return new GranaryClient(new SupervisedCalls(_server, _loggers.CreateLogger(Telemetry.Name)), TimeProvider.System);
+            return new GranaryClient(new RoutedCalls(Routes, _server, _loggers.CreateLogger(Telemetry.Name)), TimeProvider.System);
         }
 
         try

@@ -1,6 +1,11 @@
+using Granary.Api.Health;
+using Granary.Api.Membership;
+using Granary.Api.Routing;
 using Granary.Client.Connections;
 using Granary.Hosting;
 using Granary.Hosting.InProcess;
+using Granary.Orleans.Client;
+using Granary.Replication.Commits;
 
 namespace Granary.Orleans.Server.Stores;
 
@@ -18,6 +23,13 @@ internal sealed class ServerRun(GranaryServer server, TimeSpan callTimeout) : ID
     public ICalls Calls { get; } =
         new InProcessCalls(server.Services.GetRequiredService<InProcessAdapter>(), userName: null, callTimeout, TimeProvider.System);
 
+    /// <summary>Serves the calls that other instances relay.</summary>
+    public ICallGrains CallGrains { get; } = new CallGrains(server.Services.GetRequiredService<IGrainFactory>());
+
+    public IMembers Members { get; } = server.Services.GetRequiredService<IMembers>();
+
+    public ulong MemberId => Services.GetRequiredService<LocalMember>().Id;
+
     /// <summary>Canceled when the users must leave.</summary>
     public CancellationToken Ending => _ending.Token;
 
@@ -32,6 +44,24 @@ internal sealed class ServerRun(GranaryServer server, TimeSpan callTimeout) : ID
 
         Leave();
         return null;
+    }
+
+    /// <summary>Returns why the replica does not complete a linearizable read in time, or null. The caller must be using the run.</summary>
+    public async Task<string?> Diagnose(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Ending);
+        ends.CancelAfter(timeout);
+        var token = ends.Token;
+        var probe = Services.GetRequiredService<HealthProbe>();
+        try
+        {
+            // A stalled disk can block the thread that reads.
+            return probe.Failure ?? await Task.Run(() => probe.Read(serializable: false, token).AsTask(), token).WaitAsync(token);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return Services.GetRequiredService<ICommitLog>().NoSpaceReason ?? (probe.HasLeader ? "it lags" : "it has no leader");
+        }
     }
 
     public async Task End()

@@ -8,10 +8,8 @@ using Grpc.Core;
 namespace Granary.Orleans.Server.Stores;
 
 /// <summary>The client's transport to whichever server runs in this process. Calls wait for a start or a restart.</summary>
-internal sealed class SupervisedCalls(Lazy<SupervisedServer> server, ILogger logger) : ICalls
+internal sealed class SupervisedCalls(Lazy<SupervisedServer> server) : ICalls
 {
-    public ILogger Logger => logger;
-
     public async Task<TResponse> Invoke<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage
@@ -20,14 +18,7 @@ internal sealed class SupervisedCalls(Lazy<SupervisedServer> server, ILogger log
         // The store's silo would take the calling grain for one of its own.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         using var use = await Use(atMost, cancellationToken);
-        try
-        {
-            return await use.Run.Calls.Invoke(method, request, cancellationToken, atMost);
-        }
-        catch (GranaryException full) when (full.Message == StoreFaultLog.NoSpace)
-        {
-            throw StoreFaultLog.WithRemedy(full);
-        }
+        return await use.Run.Calls.Invoke(method, request, cancellationToken, atMost);
     }
 
     public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>

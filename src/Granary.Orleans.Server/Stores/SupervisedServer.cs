@@ -11,6 +11,7 @@ internal sealed class SupervisedServer : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _draining = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile TaskCompletionSource<ServerRun> _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile ServerRun? _running;
 
     public SupervisedServer(ServerOptions options, OuterHost outer, TimeSpan callTimeout)
     {
@@ -27,6 +28,11 @@ internal sealed class SupervisedServer : IAsyncDisposable
 
     /// <summary>Completes with the failure that has ended the server for good, or with null after a stop.</summary>
     public Task<Exception?> Ended { get; }
+
+    public bool IsRunning => _running is not null;
+
+    /// <summary>Keeps the running server open until the result is disposed of. Returns null if none is running.</summary>
+    public ServerRun.Use? TryUseNow() => _running?.TryUse();
 
     /// <summary>Waits until a server runs, and keeps it open until the result is disposed of. Returns null if none will.</summary>
     public async ValueTask<ServerRun.Use?> TryUse(TimeSpan timeout, CancellationToken cancellationToken)
@@ -79,6 +85,7 @@ internal sealed class SupervisedServer : IAsyncDisposable
     {
         await using var server = started;
         using var run = new ServerRun(server, CallTimeout);
+        _running = run;
         _current.SetResult(run);
         Task ended = server.Failed.WaitAsync(_stopping.Token);
         if (await Task.WhenAny(ended, _draining.Task) != ended)
@@ -87,6 +94,7 @@ internal sealed class SupervisedServer : IAsyncDisposable
             await ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
+        _running = null;
         _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
         await run.End();
         if (_stopping.IsCancellationRequested)

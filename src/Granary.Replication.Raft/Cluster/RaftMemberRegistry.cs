@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Mvcc;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
@@ -73,6 +74,11 @@ internal sealed class RaftMemberRegistry(
         var current = await cluster.Read();
         return current.Cluster.Find(memberId) is { IsLearner: false } && !current.Voters.Contains(memberId);
     }
+
+    public Task PublishSecret(ulong id, byte[] secret) => cluster.Change((next, _) => Find(next, id).Secret = ByteString.CopyFrom(secret));
+
+    public Task<byte[]?> ReadSecret(ulong id) =>
+        Task.FromResult(view.Known.Find(id) is { Secret.IsEmpty: false } row ? row.Secret.ToByteArray() : null);
 
     public async Task<RegisteredMember> Add(IReadOnlyList<string> peerUrls, int? maxLearners)
     {

@@ -27,6 +27,12 @@ public interface IMemberRegistry
     /// <summary>Whether this member is not ready yet, because it lacks its vote. It gets that once its replica follows the log.</summary>
     Task<bool> AwaitsVote() => Task.FromResult(false);
 
+    /// <summary>Replaces a member's secret, which only members can read. It identifies the member on other connections.</summary>
+    Task PublishSecret(ulong id, byte[] secret);
+
+    /// <summary>Returns a member's secret; null if it has none, or is not a member. The result may be slightly outdated.</summary>
+    Task<byte[]?> ReadSecret(ulong id);
+
     /// <summary>Adds a member that has not started yet.</summary>
     /// <param name="peerUrls">The member's peer URLs.</param>
     /// <param name="maxLearners">The limit on learners if the member is one; otherwise null.</param>
