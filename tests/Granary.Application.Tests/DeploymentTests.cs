@@ -65,27 +65,23 @@ public sealed class DeploymentTests
     }
 
     [Theory]
-    [InlineData(ClusterEngine.Raft)]
-    [InlineData(ClusterEngine.Postgres)]
+    [InlineData(ClusterEngine.Raft, ShopDeployment.Hosted)]
+    [InlineData(ClusterEngine.Postgres, ShopDeployment.Hosted)]
+    [InlineData(ClusterEngine.Raft, ShopDeployment.Replicas)]
+    [InlineData(ClusterEngine.Raft, ShopDeployment.SeparateGranary)]
     [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.GitHistory)]
-    public async Task An_application_on_the_last_release_is_upgraded_one_member_at_a_time(ClusterEngine engine)
+    public async Task An_application_on_the_last_release_is_upgraded_one_member_at_a_time(ClusterEngine engine, ShopDeployment deployment)
     {
         var release = await Releases.Shop(Releases.Last, Cancellation);
-        await using var cluster = _cluster = await ShopCluster.Prepare(engine);
-        foreach (var shop in cluster.Founders)
-        {
-            // That release serves neither startup tasks nor deactivating grains.
-            shop.Server.Program = release;
-            shop.Server.Variables.Remove("SHOP_STARTUP_CART");
-        }
-
+        await using var cluster = _cluster = await ShopCluster.Prepare(engine, deployment);
+        cluster.Founders.ForEach(shop => shop.Server.Program = release);
         await Start();
         foreach (var shop in cluster.Founders)
         {
             shop.Server.Program = ShopCluster.Program;
-            await _ledger.Serve(Other(shop), () => Restart(shop));
-            _ledger.RecordExit(shop, isClean: false);
+            await _ledger.PublishBurst(shop);
+            await Deploy(shop);
             await _ledger.Check(shop);
 
             await Deploy(shop);

@@ -37,21 +37,25 @@ public sealed class ShopInstance
 
     public async Task<long> Count(string cart) => long.Parse(await Call("count", cart), CultureInfo.InvariantCulture);
 
-    public async Task Order(string id) =>
-        await Store.PutAsync(new PutRequest { Key = Utf8Text.Bytes($"orders/{id}") }, cancellationToken: _cancellation);
+    public Task Order(string id) => Put($"orders/{id}");
+
+    public async Task Put(string key) =>
+        await Store.PutAsync(new PutRequest { Key = Utf8Text.Bytes(key) }, cancellationToken: _cancellation);
+
+    public Task AwaitKey(string key) => AwaitPut(key, afterVersion: 0);
 
     /// <summary>Waits until both kinds of subscription have delivered an order. Only one kind works without a replica.</summary>
     public async Task AwaitOrder(string id)
     {
-        await (RemoteStore is null ? AwaitPut($"shipped/{id}", afterVersion: 0) : Task.CompletedTask);
-        await AwaitPut($"billed/{id}", afterVersion: 0);
+        await (RemoteStore is null ? AwaitKey($"shipped/{id}") : Task.CompletedTask);
+        await AwaitKey($"billed/{id}");
     }
 
     /// <summary>Waits for the first checkpoint of the providers' subscription, which covers only later orders.</summary>
-    public Task AwaitSubscriptions()
+    public Task AwaitSubscriptions(string serviceId = "granary")
     {
-        const string Folder = "orleans/granary/subscriptions";
-        var checkpoints = new RangeRequest { Key = Utf8Text.Bytes($"{Folder}/"), RangeEnd = Utf8Text.Bytes($"{Folder}0") };
+        var folder = $"orleans/{serviceId}/subscriptions";
+        var checkpoints = new RangeRequest { Key = Utf8Text.Bytes($"{folder}/"), RangeEnd = Utf8Text.Bytes($"{folder}0") };
         return Eventually.Holds("the subscription starts", async () => (await Read(checkpoints)).Count > 0, Generous, _cancellation);
     }
 

@@ -24,6 +24,7 @@ public sealed record Fixture(string Release, string Name)
     public const string Stores = "stores";
     public const string Tenant = "tenant";
     public const string Application = "application";
+    public const string WebApplication = "web-application";
     public const string Backup = "backup";
     public const string EncryptedBackup = "encrypted-backup";
 
@@ -63,7 +64,10 @@ public sealed record Fixture(string Release, string Name)
         Directory.CreateDirectory(Path.Combine(Root, Release));
         File.WriteAllLines(ContentPath, content);
         using var archive = new TarWriter(new CompressionStream(File.Create(ArchivePath), CompressionLevel, leaveOpen: false));
-        foreach (var path in Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal))
+        var files = Directory.GetFiles(directory, "*", SearchOption.AllDirectories);
+
+        // RocksDB's text logs are not data, and describe the machine.
+        foreach (var path in files.Where(static path => Path.GetFileName(path).Split('.')[0] != "LOG").Order(StringComparer.Ordinal))
         {
             using var file = File.OpenRead(path);
             archive.WriteEntry(new UstarTarEntry(TarEntryType.RegularFile, Path.GetRelativePath(directory, path)) { DataStream = file });

@@ -16,13 +16,7 @@ public static class FixtureShop
     internal static async Task<string[]> Write(ShopInstance shop, CancellationToken cancellationToken)
     {
         await shop.Server.StartAgain(cancellationToken);
-        await Task.WhenAll(Carts.Select(cart => shop.Call("add", cart)));
-        await shop.Call("attach", ChunkedCart);
-        await shop.Call("remind", RemindedCart);
-        await shop.AwaitSubscriptions();
-        await shop.Order(DeliveredOrder);
-        await shop.AwaitOrder(DeliveredOrder);
-        await shop.AwaitTick(RemindedCart);
+        await Fill(shop, serviceId: "granary");
         var content = await Read(shop);
         await shop.Server.Stop(cancellationToken);
 
@@ -32,5 +26,16 @@ public static class FixtureShop
         await shop.Order(PendingOrder);
         await shop.Server.Stop(cancellationToken);
         return content;
+    }
+
+    internal static async Task Fill(ShopInstance shop, string serviceId)
+    {
+        await Task.WhenAll(Carts.Select(cart => shop.Call("add", cart)));
+        await shop.Call("attach", ChunkedCart);
+        await shop.Call("remind", RemindedCart);
+        await shop.AwaitSubscriptions(serviceId);
+        await shop.Order(DeliveredOrder);
+        await shop.AwaitOrder(DeliveredOrder);
+        await shop.AwaitTick(RemindedCart);
     }
 }

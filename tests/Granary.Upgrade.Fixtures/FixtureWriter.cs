@@ -85,6 +85,14 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
             var shop = new ShopInstance(server, await Releases.Shop(commit, cancellationToken), cancellationToken);
             Save(Fixture.Application, server.Home, await FixtureShop.Write(shop, cancellationToken));
         }
+
+        // The adaptive compaction was released with UseGranary().
+        if (help.Contains("adaptive", StringComparison.Ordinal))
+        {
+            await using var server = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
+            var shop = FixtureWebShop.AsShop(server, await Releases.Shop(commit, cancellationToken), cancellationToken);
+            Save(Fixture.WebApplication, server.Home, await FixtureWebShop.Write(shop, cancellationToken));
+        }
     }
 
     private async Task WriteStopped(string name)

@@ -58,6 +58,15 @@ public static class WebShop
                     return Results.Ok();
                 case "parcels":
                     return Results.Ok(await orleans.GetGrain<IParcelGrain>(cart).Count());
+                case "subscribe":
+                    await orleans.GetGrain<ICourierGrain>(cart).Subscribe();
+                    return Results.Ok();
+                case "dispatch":
+                    await orleans.GetGrain<ICourierGrain>(cart).Dispatch(item!);
+                    return Results.Ok();
+                case "dead-letters":
+                    var letters = await orleans.ServiceProvider.GetRequiredService<DeadLetters>().ListAsync().ToListAsync();
+                    return Results.Text(string.Join("; ", letters.Select(Describe)));
                 default:
                     return Results.Text($"{await ShopEndpoint.Call(action, orleans.GetGrain<ICartGrain>(cart))}");
             }
@@ -67,4 +76,7 @@ public static class WebShop
             return Results.Text(ShopEndpoint.Describe(exception), statusCode: 500);
         }
     }
+
+    private static string Describe(DeadLetter letter) => $"dead letter {letter.Id} of {letter.StreamId}, subscription " +
+        $"{letter.SubscriptionId}, at {letter.FailedAt:O}: {string.Join(' ', letter.GetItems<object>())}";
 }

@@ -1,0 +1,76 @@
+namespace Granary.Upgrade.Fixtures;
+
+/// <summary>
+/// The data of <see cref="Fixture.WebApplication"/>: the <c>.granary</c> of an application with <c>UseGranary()</c>. It has what
+/// <see cref="FixtureShop"/> has, a dead letter, and a backlog for the implicit and the explicit subscriptions to queues and to keys.
+/// </summary>
+public static class FixtureWebShop
+{
+    public const string Courier = "courier";
+    public const string ParcelStream = "parcels";
+    public const int Parcels = 5;
+    public const string DeliveredStop = "delivered";
+    public const string PendingStop = "pending";
+    public const string DeliveredAddress = "addresses/delivered";
+    public const string PendingAddress = "addresses/pending";
+
+    private const string Queues = "Orleans__Streaming__granary-queues__";
+
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
+
+    /// <summary>Makes the server's next start run the shop with <c>UseGranary()</c>, and with the default name and directory.</summary>
+    public static ShopInstance AsShop(Server server, string program, CancellationToken cancellationToken)
+    {
+        server.Flags.Add("--name=");
+        server.Flags.Add("--data-dir=");
+        server.Variables["SHOP_WEB"] = "true";
+        server.Variables["Orleans__Endpoints__SiloPort"] = $"{LoopbackPorts.Take()}";
+        server.Variables["Orleans__Endpoints__GatewayPort"] = "0";
+        return new ShopInstance(server, program, cancellationToken);
+    }
+
+    public static async Task<string[]> Read(ShopInstance shop) => [.. await FixtureShop.Read(shop), await DeadLetters(shop)];
+
+    /// <summary>Starts the shop, fills it and stops it. Returns the content.</summary>
+    internal static async Task<string[]> Write(ShopInstance shop, CancellationToken cancellationToken)
+    {
+        var server = shop.Server;
+        server.Variables[Queues + "ProviderType"] = "Granary";
+        server.Variables[Queues + "RetryTime"] = "00:00:02";
+        await server.StartAgain(cancellationToken);
+        await FixtureShop.Fill(shop, serviceId: "default");
+        await shop.Call("subscribe", Courier);
+        await shop.Call("dispatch", $"{Courier}/nowhere");
+        await shop.Call("dispatch", $"{Courier}/{DeliveredStop}");
+        await shop.Put(DeliveredAddress);
+        await shop.AwaitKey($"visited/{DeliveredStop}");
+        await shop.AwaitKey($"noted/{DeliveredAddress}");
+        await Eventually.Holds("a dead letter exists", async () => await DeadLetters(shop) != "", Timeout, cancellationToken);
+        var content = await Read(shop);
+        await server.Stop(cancellationToken);
+
+        // The queues keep their items while a required subscriber is missing.
+        server.Variables[Queues + "RequiredSubscribers__0"] = "MissingGrain";
+        await server.StartAgain(cancellationToken);
+        await shop.Call("dispatch", $"{Courier}/{PendingStop}");
+        for (var parcel = 0; parcel < Parcels; parcel++)
+        {
+            await shop.Call("publish", $"{ParcelStream}/{parcel}");
+        }
+
+        await server.Stop(cancellationToken);
+
+        // The plain server delivers nothing.
+        server.Program = null;
+        server.Flags.Add("--name=default");
+        server.Flags.Add("--data-dir=.granary/default");
+        await server.StartAgain(cancellationToken);
+        await shop.Order(FixtureShop.PendingOrder);
+        await shop.Put(PendingAddress);
+        var isDelivered = await shop.VersionOf($"visited/{PendingStop}") > 0;
+        await server.Stop(cancellationToken);
+        return isDelivered ? throw new InvalidOperationException("The queues have no backlog.") : content;
+    }
+
+    private static Task<string> DeadLetters(ShopInstance shop) => shop.Call("dead-letters", "all");
+}
