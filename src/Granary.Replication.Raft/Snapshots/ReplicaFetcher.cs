@@ -9,6 +9,7 @@ using Granary.Replication.Raft.Network;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 using Granary.Storage.Copies;
+using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 
@@ -37,6 +38,7 @@ internal sealed partial class ReplicaFetcher(
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
+    private readonly SnapshotSpace _space = new(options, logger);
     private Task _fetching = Task.CompletedTask;
     private int _failedTransfers;
 
@@ -89,7 +91,7 @@ internal sealed partial class ReplicaFetcher(
 
         void Replace(Action<IStore> fill)
         {
-            ReplicaCopy.Discard(store);
+            _space.Retry(cancellationToken).Run(() => ReplicaCopy.Discard(store));
             fill(store);
         }
     }
@@ -111,28 +113,30 @@ internal sealed partial class ReplicaFetcher(
     private void Load(
         RecordIndex current, Action<Action<IStore>> replace, CancellationToken cancellationToken) => spool.Consume((lastRecord, chunks) =>
     {
+        var retry = _space.Retry(cancellationToken);
         if (lastRecord <= current)
         {
             // The copy may be what has acknowledged the log's base, so the store must have those records before it is deleted.
-            stored.Replica?.Flush();
+            retry.Run(() => stored.Replica?.Flush());
             return;
         }
 
-        RequireSpace(new FileInfo(options.Directory.SnapshotPath).Length);
+        _space.RequireForNewReplica(new FileInfo(options.Directory.SnapshotPath).Length);
         var start = options.Clock.GetTimestamp();
         var progress = new MessageThrottle(options.Clock, ProgressInterval);
         stored.Durable = StoredReplica.Nothing;
-        replace(store => ReplicaCopy.Fill(store, chunks.Select((chunk, number) =>
+        var reported = chunks.Select((chunk, number) =>
         {
             cancellationToken.ThrowIfCancellationRequested();
-            RequireSpace(chunk.Length);
+            _space.RequireForNewReplica(chunk.Length);
             if (progress.TryPass())
             {
                 Log.Loading(logger, lastRecord.Value, number);
             }
 
             return chunk;
-        })));
+        });
+        replace(store => ReplicaCopy.Fill(store, reported, retry));
         stored.Durable = lastRecord;
         Log.Loaded(logger, lastRecord.Value, options.Clock.GetElapsedTime(start).TotalSeconds);
     });
@@ -146,20 +150,16 @@ internal sealed partial class ReplicaFetcher(
         }
     }
 
-    // The placement has checked the space, but the store or its neighbors may have grown since.
-    private void RequireSpace(long bytes)
-    {
-        if (options.Host is { IsEstablished: false } host && !host.HasSpaceToLoad(bytes))
-        {
-            throw new EngineFailedException("this member has too little disk space for the store: free some, or move the replica");
-        }
-    }
-
     private async Task Fetch(RecordIndex record, ulong preferred, CancellationToken stopping)
     {
         var others = view.Latest.Members.Where(static row => !row.IsWitness).Select(static row => row.Id);
         foreach (var source in others.Prepend(preferred).Distinct().Where(id => id != memberId && id != 0))
         {
+            if (!_space.MayStartTransfer())
+            {
+                break;
+            }
+
             try
             {
                 if (await spool.Write(Receive(source, record, stopping)))
@@ -200,7 +200,7 @@ internal sealed partial class ReplicaFetcher(
 
                 failures = 0;
                 ReceivedBytes += chunk.Data.Length;
-                RequireSpace(ReceivedBytes);
+                _space.RequireForChunk(chunk.Data.Length, ReceivedBytes);
                 request.Number++;
                 if (progress.TryPass())
                 {

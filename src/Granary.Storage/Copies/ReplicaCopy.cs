@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using ZstdSharp;
@@ -103,9 +104,9 @@ public static class ReplicaCopy
 
     /// <summary>Replaces the whole content of a store with that of the chunks. With no chunks, the store becomes empty.</summary>
     /// <exception cref="InvalidDataException">A chunk is malformed.</exception>
-    public static void Fill(IStore store, IEnumerable<byte[]> chunks)
+    public static void Fill(IStore store, IEnumerable<byte[]> chunks, FullStoreRetry? retry = null)
     {
-        MarkUnfinishedAndEmpty(store);
+        retry.Run(() => MarkUnfinishedAndEmpty(store));
         using var batch = store.CreateBatch();
 
         // Write the last chunk only after all earlier ones are on stable storage.
@@ -113,19 +114,27 @@ public static class ReplicaCopy
         using var decompressor = new Decompressor();
         foreach (var chunk in chunks)
         {
-            Put(store, batch, decompressor, last);
+            if (last is not null)
+            {
+                Decode(last, decompressor, batch);
+                retry.Run(() => store.Write(batch));
+            }
+
             last = chunk;
         }
 
-        store.Flush();
+        retry.Run(store.Flush);
         if (last is null)
         {
             ReplicaState.StoreInitial(batch);
-            store.Write(batch);
+        }
+        else
+        {
+            Decode(last, decompressor, batch);
         }
 
-        Put(store, batch, decompressor, last);
-        store.Flush();
+        retry.Run(() => store.Write(batch));
+        retry.Run(store.Flush);
     }
 
     /// <summary>Records the leader ID in a store that has not applied any log record yet.</summary>
@@ -180,13 +189,8 @@ public static class ReplicaCopy
         }
     }
 
-    private static void Put(IStore store, IStoreBatch batch, Decompressor decompressor, byte[]? chunk)
+    private static void Decode(byte[] chunk, Decompressor decompressor, IStoreBatch batch)
     {
-        if (chunk is null)
-        {
-            return;
-        }
-
         try
         {
             var reader = new ByteReader(decompressor.Unwrap(chunk));
@@ -206,7 +210,5 @@ public static class ReplicaCopy
         {
             throw new InvalidDataException("a chunk is damaged", exception);
         }
-
-        store.Write(batch);
     }
 }
