@@ -5,6 +5,7 @@ using Granary.Api.Routing;
 using Granary.Api.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Evaluation;
 using Granary.Platform;
 using Granary.Protos;
 using Granary.Replication.Roles;

@@ -18,6 +18,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     // A store up to this size is verified before it is served, which takes about a second. In a larger store, a damaged block is found when it is read.
     private const long VerifiedAtStartBytes = 1L << 30;
 
+    private readonly Ballast? _ballast = Ballast.IsKept(options) ? new Ballast(directory.Store, space) : null;
     private DirectoryLock? _lock;
     private RocksStoreOptions? _storeOptions;
     private RocksStore? _store;
@@ -56,6 +57,8 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
 
     public IStore OpenStore()
     {
+        _ballast?.ReleaseIfNeeded();
+
         // A new store has nothing to verify before it is compacted.
         _storeOptions = new RocksStoreOptions
         {
@@ -98,9 +101,10 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     public void StartUpkeep(Func<bool> mayUseBlobFiles)
     {
         _upkeep?.Dispose();
+        _ballast?.Restore();
         _store!.HasSpaceFor = space.HasSpaceToRewrite;
         var logger = loggers.CreateLogger<StoreUpkeep>();
-        _upkeep = new StoreUpkeep(_store, () => mayUseBlobFiles() && Capacity() == DiskCapacity.Writes, logger);
+        _upkeep = new StoreUpkeep(_store, () => mayUseBlobFiles() && Capacity() == DiskCapacity.Writes, logger, _ballast);
     }
 
     public void Dispose()

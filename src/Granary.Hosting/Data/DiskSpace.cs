@@ -33,6 +33,9 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
     public long TotalBytes => SystemFiles.Space(directory).TotalBytes;
 
+    /// <summary>The free space after the next flush, with the reserve.</summary>
+    public long UnusedBytes => FreeBytes(directory) - UnflushedBytes;
+
     /// <summary>Reserves space for a store, until it is removed.</summary>
     /// <param name="borrowedBytes">Returns the space that its garbage collection is using.</param>
     public void Add(IStore store, Func<long> borrowedBytes) => ImmutableInterlocked.TryAdd(ref _stores, store, borrowedBytes);
@@ -82,7 +85,7 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     public bool HasSpaceToRewrite(long bytes) => SpareBytes >= bytes;
 
     // The free space beyond the reserve for the log and for flushes.
-    private long SpareBytes => FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - UnflushedBytes;
+    private long SpareBytes => UnusedBytes - SegmentLogOptions.ReservedDiskBytes;
 
     private long UnflushedBytes => Sum(static store => store.Key.UnflushedBytes);
 

@@ -25,11 +25,13 @@ internal sealed partial class StoreUpkeep : IDisposable
     /// <param name="store">The store. Closing it aborts a garbage collection, and waits for that.</param>
     /// <param name="mayUseBlobFiles">Returns whether the store may start to use blob files now.</param>
     /// <param name="logger">Logs that start, and failures.</param>
-    public StoreUpkeep(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger) => _ = Run(store, mayUseBlobFiles, logger);
+    /// <param name="ballast">Is restored while the store is active; null if it has none.</param>
+    public StoreUpkeep(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger, Ballast? ballast) =>
+        _ = Run(store, mayUseBlobFiles, logger, ballast);
 
     public void Dispose() => _disposed.TrySetResult();
 
-    private async Task Run(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger)
+    private async Task Run(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger, Ballast? ballast)
     {
         var activity = store.Activity.Next();
         while (await Wait(_disposed.Task, Interval).ConfigureAwait(false))
@@ -40,6 +42,7 @@ internal sealed partial class StoreUpkeep : IDisposable
                 var isBusy = activity.IsCompleted || store.Statistics is not { RunningCompactionsCount: 0, RunningFlushesCount: 0 };
                 activity = store.Activity.Next();
                 store.CheckForFailure();
+                ballast?.Restore();
                 var wantsBlobFiles = !store.UsesBlobFiles && store.LargeValueBytes >= MinLargeValueBytes;
                 if (wantsBlobFiles && mayUseBlobFiles())
                 {

@@ -31,6 +31,7 @@ internal abstract class EngineModule(ServerContext server, PeerNetwork network)
         InitialRanges = RangeMap.SplitAt(server.Options.InitialRangeSplits.Select(ByteString.CopyFromUtf8)),
         Metrics = new CommitLogMetrics(server.Diagnostics.Meters),
         SlowThreshold = server.Options.WarningApplyDuration,
+        ReserveBytes = Ballast.IsKept(server.Options) ? () => server.Disk.UnusedBytes : null,
     };
 
     public abstract Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken);

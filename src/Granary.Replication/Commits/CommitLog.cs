@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Log;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -85,7 +86,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _time = options.Time;
         _waiting = new WaitingRecords(_metrics);
         _replicaFlush = new ReplicaFlush(records, replica, options.MaxReplayBytes, logger);
-        _space = new LogCapacity(records, _replicaFlush, options.Capacity, logger);
+        _space = new LogCapacity(records, _replicaFlush, options.Capacity, logger) { FreeBytes = options.ReserveBytes };
         _groups = new GroupCommit(records, replica, _replicaFlush, _space, options, logger);
         _flushesAtClose = options.FlushesAtClose;
         _thread = new Thread(Run) { IsBackground = true, Name = "granary commit log" };
@@ -106,6 +107,8 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     public bool IsPipelined => _groups.PipelineInterval is not null;
 
     public string? NoSpaceReason => _space.NoSpaceReason;
+
+    public bool MayUseReserve(IMessage request) => _space.MayUseReserve(request);
 
     /// <inheritdoc cref="LogCapacity.IsOwnDiskFull"/>
     public bool IsOwnDiskFull => _space.IsOwnDiskFull;

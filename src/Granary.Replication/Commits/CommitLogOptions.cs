@@ -29,6 +29,11 @@ public sealed record CommitLogOptions
     /// <summary>Returns which writes the disk has space for; null if there is no disk that can fill up.</summary>
     public Func<DiskCapacity>? Capacity { get; init; }
 
+    /// <summary>
+    /// Returns what is left of the disk's reserve. If it is set, deletions and the <see cref="Mvcc.Evaluation.RestartWrites"/> may use that.
+    /// </summary>
+    public Func<long>? ReserveBytes { get; init; }
+
     /// <summary>A group that takes longer to become durable and be applied is counted and logged.</summary>
     public TimeSpan SlowThreshold { get; init; } = TimeSpan.FromMilliseconds(100);
 

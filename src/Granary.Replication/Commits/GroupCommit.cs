@@ -208,7 +208,7 @@ internal sealed partial class GroupCommit
         var version = _clusterVersion();
         foreach (var pending in group)
         {
-            if (_sequencer.Sequence(pending, new TermNumber(_replica.State.Term), _space.Disk) is { } record)
+            if (_sequencer.Sequence(pending, new TermNumber(_replica.State.Term), _space.CapacityFor(pending)) is { } record)
             {
                 var logged = pending.Origins is { } origins ? new OriginsRecord(origins, record) : record;
                 Encode(logged);

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Storage.Replicas.Records;
 
@@ -17,6 +18,9 @@ public interface ICommitLog
 
     /// <summary>The reason why writes that need disk space are temporarily rejected, or null.</summary>
     string? NoSpaceReason { get; }
+
+    /// <summary>Whether a write that needs disk space is admitted although there is a <see cref="NoSpaceReason"/>.</summary>
+    bool MayUseReserve(IMessage request) => false;
 
     /// <summary>
     /// Whether this process is the leader, and a quorum or the database has responded to it within the election timeout. Safety must not

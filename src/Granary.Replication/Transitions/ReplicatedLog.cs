@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Commits;
@@ -16,6 +17,8 @@ internal sealed class ReplicatedLog(RoleLoop roles, Replica replica, Func<DiskCa
     public Task Failed => roles.Failed;
 
     public string? NoSpaceReason => roles.Leading?.NoSpaceReason ?? (disk?.Invoke() ?? DiskCapacity.Writes).NoSpaceReason();
+
+    public bool MayUseReserve(IMessage request) => roles.Leading?.MayUseReserve(request) is true;
 
     public bool IsLeading => roles.Leading?.IsLeading is true;
 

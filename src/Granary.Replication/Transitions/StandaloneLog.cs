@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas.Records;
@@ -16,6 +17,8 @@ public sealed class StandaloneLog(CommitLog own) : ICommitLog
     public Task Failed => _current.Failed;
 
     public string? NoSpaceReason => _current.NoSpaceReason;
+
+    public bool MayUseReserve(IMessage request) => _current.MayUseReserve(request);
 
     public bool IsLeading => _current.IsLeading;
 

@@ -18,6 +18,9 @@ internal static class WriteAdmission
         }
 
         // The disk may fill up before the quota is reached, also with other programs' files. Deletions and compactions are still admitted.
-        EtcdException.ThrowIf(log.NoSpaceReason is not null && AlarmRules.TakesSpace(request) ? EtcdError.NoSpace : null);
+        if (log.NoSpaceReason is not null && AlarmRules.TakesSpace(request) && !log.MayUseReserve(request))
+        {
+            throw new EtcdException(EtcdError.NoSpace);
+        }
     }
 }

@@ -1,17 +1,17 @@
 using Google.Protobuf;
 using Granary.Protos;
 
-namespace Granary.Api.Pipeline;
+namespace Granary.Mvcc.Evaluation;
 
 /// <summary>The writes without which an Orleans application could not start, and delete the data that fills its store.</summary>
-internal static class RestartWrites
+public static class RestartWrites
 {
     // Each kind has less than the more important ones, so that it cannot use up their reserve.
     private const long MembershipBytes = 8 << 20;
     private const long OtherBytes = 4 << 20;
     private const long DeadLetterBytes = 2 << 20;
 
-    /// <summary>By how much a request may exceed the quota; 0 if it writes anything else.</summary>
+    /// <summary>How much such requests may write to a full store or a full disk; 0 if the request writes anything else.</summary>
     public static long ReserveFor(IMessage? request) => request switch
     {
         PutRequest put => ReserveFor(put.Key.ToStringUtf8()),
