@@ -9,7 +9,8 @@ namespace Granary.Client;
 /// <param name="Count">The number of keys in the range, regardless of the limit.</param>
 public sealed record RangeResult(long Revision, IReadOnlyList<KeyValue> KeyValues, bool HasMore, long Count)
 {
-    internal ulong ClusterId { get; private init; }
+    /// <summary>The ID of the store that has responded. A store that was restored from a snapshot or a backup has another.</summary>
+    public ulong ClusterId { get; private init; }
 
     internal static RangeResult Of(RangeResponse response) => new(
         response.Header?.Revision ?? 0,

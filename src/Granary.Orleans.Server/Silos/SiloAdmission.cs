@@ -85,14 +85,7 @@ internal sealed partial class SiloAdmission(
         var key = new MembershipKeys(cluster.Value.ClusterId).SiloOfMember((await client.GetStatusAsync(cancellationToken)).MemberId);
         if (await client.GetAsync(key, cancellationToken) is { } last)
         {
-            var previous = SiloAddress.FromParsableString(last.Value.ToString());
-            while (await table.ReadRowAsync(previous, cancellationToken) is { Members: [({ Status: not SiloStatus.Dead }, _)] } read)
-            {
-                var (row, etag) = read.Members[0];
-                row.Status = SiloStatus.Dead;
-                row.AddSuspector(silo.SiloAddress, DateTime.UtcNow);
-                await table.UpdateRowAsync(row, etag, read.Version.Next(), cancellationToken);
-            }
+            await table.Retire(SiloAddress.FromParsableString(last.Value.ToString()), silo.SiloAddress, cancellationToken);
         }
 
         await client.PutAsync(key, silo.SiloAddress.ToParsableString(), cancellationToken: cancellationToken);

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Granary.Client;
 using Orleans.Runtime;
 
@@ -22,15 +23,27 @@ internal sealed class MembershipKeys(string clusterId)
     /// <summary>Holds the address of the last silo that ran in the process of a member of the store.</summary>
     public string SiloOfMember(ulong member) => $"{_prefix}members/{member:x}";
 
+    /// <summary>Holds the ID of the store in which a silo has started. Silos of earlier releases have none.</summary>
+    public string Origin(SiloAddress silo) => $"{_prefix}origins/{silo.ToParsableString()}";
+
+    /// <summary>Returns the silo of an origin key, or null for any other key.</summary>
+    public SiloAddress? OriginOf(Bytes key) => Silo(key, "origins/");
+
+    /// <summary>Returns the member of a <see cref="SiloOfMember"/> key, or null for any other key.</summary>
+    public ulong? MemberOf(Bytes key) =>
+        NameIn("members/", key) is { } name ? ulong.Parse(name, NumberStyles.HexNumber, CultureInfo.InvariantCulture) : null;
+
     /// <summary>Returns the silo of a row key, or null for any other key.</summary>
     public SiloAddress? SiloOf(Bytes key) => Silo(key, "silos/");
 
     /// <summary>Returns the silo of a heartbeat key, or null for any other key.</summary>
     public SiloAddress? AliveOf(Bytes key) => Silo(key, "alive/");
 
-    private SiloAddress? Silo(Bytes key, string folder)
+    private SiloAddress? Silo(Bytes key, string folder) => NameIn(folder, key) is { } name ? SiloAddress.FromParsableString(name) : null;
+
+    private string? NameIn(string folder, Bytes key)
     {
         var text = key.ToString();
-        return text.StartsWith(_prefix + folder, StringComparison.Ordinal) ? SiloAddress.FromParsableString(text[(_prefix.Length + folder.Length)..]) : null;
+        return text.StartsWith(_prefix + folder, StringComparison.Ordinal) ? text[(_prefix.Length + folder.Length)..] : null;
     }
 }

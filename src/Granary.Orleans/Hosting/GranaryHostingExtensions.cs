@@ -47,6 +47,7 @@ public static class GranaryHostingExtensions
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
         builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>());
+        ForeignSilos.AddTo(builder.Services);
         return builder;
     }
 

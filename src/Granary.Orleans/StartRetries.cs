@@ -1,0 +1,37 @@
+using System.Diagnostics;
+using Granary.Client;
+using Granary.Client.Connections;
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Orleans;
+
+/// <summary>Lets a step of a silo's start wait for the store, as Orleans waits for the membership table.</summary>
+internal static partial class StartRetries
+{
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
+
+    public static bool IsOutage(GranaryException failure) => failure.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
+
+    /// <summary>Repeats an idempotent step after each failure that may pass, until the time is up.</summary>
+    public static Task<T> Run<T>(
+        Func<Task<T>> step, Predicate<GranaryException> mayPass, TimeSpan retryTime, ILogger logger, CancellationToken cancellationToken)
+    {
+        var start = Stopwatch.GetTimestamp();
+        return Delays.Retry<T, GranaryException>(step, IsRetried, TimeProvider.System, cancellationToken);
+
+        bool IsRetried(GranaryException failure)
+        {
+            if (!mayPass(failure) || Stopwatch.GetElapsedTime(start) >= retryTime)
+            {
+                return false;
+            }
+
+            LogWaiting(logger, failure.Message);
+            return true;
+        }
+    }
+
+    [LoggerMessage(7, LogLevel.Warning, "The silo waits for its store: {Reason}")]
+    private static partial void LogWaiting(ILogger logger, string reason);
+}
