@@ -21,6 +21,9 @@ public sealed class DeploymentTests
         JoinPlain,
         JoinReadReplica,
         JoinWitness,
+        FillDisk,
+        CutPeerLink,
+        StallDisk,
     }
 
     public static TheoryData<string> FixtureReleases =>
@@ -41,7 +44,7 @@ public sealed class DeploymentTests
     [InlineData(ShopDeployment.SeparateGranary)]
     [InlineData(ShopDeployment.SeparateEtcd)]
     [Trait(Tier.Name, Tier.Full)]
-    [Needs(Need.Etcd)]
+    [Needs(Need.Etcd, Need.Linux, Need.Mounts, Need.Strace)]
     public Task A_seeded_sequence_of_operations_loses_nothing_with_UseGranary(ShopDeployment deployment) =>
         RunSequence(ClusterEngine.Raft, Seeds.Next(), deployment);
 
@@ -163,11 +166,13 @@ public sealed class DeploymentTests
         {
             < Step.JoinDiskless => true,
             Step.JoinDiskless => deployment != ShopDeployment.Hosted,
+            >= Step.FillDisk => deployment == ShopDeployment.Replicas,
             _ => deployment <= ShopDeployment.Replicas && (engine == ClusterEngine.Raft || step < Step.JoinReadReplica),
         });
         var steps = kinds.SelectMany(static step => Enumerable.Repeat(step, Tier.Count(quick: 1, full: 2))).ToArray();
         random.Shuffle(steps);
-        await using var cluster = _cluster = await ShopCluster.Prepare(engine, deployment);
+        var faults = deployment == ShopDeployment.Replicas ? Enum.GetValues<ReplicaFault>() : [];
+        await using var cluster = _cluster = await ShopCluster.Prepare(engine, deployment, faults);
         await Start();
 
         foreach (var step in steps)
@@ -183,6 +188,9 @@ public sealed class DeploymentTests
                 Step.Kill => Kill(any),
                 Step.StopAll => StopAll(),
                 Step.JoinDiskless => JoinAndLeaveWithoutDisk(any),
+                Step.FillDisk => OutlastFault(any, ReplicaFault.FullDisk),
+                Step.CutPeerLink => OutlastFault(any, ReplicaFault.CutPeerLink),
+                Step.StallDisk => OutlastFault(any, ReplicaFault.StalledDisk),
                 _ => JoinAndLeave(step, any),
             });
             await _ledger.Check(any);
@@ -211,6 +219,14 @@ public sealed class DeploymentTests
             await shop.Server.StartAgain(Cancellation);
         }));
         _ledger.RecordExit(shop, isClean: false);
+    }
+
+    private async Task OutlastFault(ShopInstance shop, ReplicaFault fault)
+    {
+        await _ledger.AddUnsaved(shop);
+        await using var sick = await SickInstance.Make(_cluster, shop, fault);
+        await sick.CheckThatAllGrainsWork(_ledger);
+        await sick.Recover();
     }
 
     private async Task StopAll()

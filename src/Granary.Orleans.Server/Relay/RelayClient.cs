@@ -12,7 +12,7 @@ namespace Granary.Orleans.Server.Relay;
 
 /// <summary>Sends this process's requests to the <see cref="RelayServer"/> of other silos. It is thread-safe.</summary>
 internal sealed class RelayClient(
-    IServiceProvider services, ILocalSiloDetails local, Serializer serializer, IOptions<SiloMessagingOptions> messaging)
+    IServiceProvider services, ApplicationStore store, ILocalSiloDetails local, Serializer serializer, IOptions<SiloMessagingOptions> messaging)
     : GrainServiceClient<IRelayService>(services)
 {
     private static readonly StoreResponse NoResponse =
@@ -36,7 +36,7 @@ internal sealed class RelayClient(
         }
     }
 
-    /// <summary>Returns whether a silo relays calls to a replica that serves.</summary>
+    /// <summary>Returns whether a silo relays calls to a replica that serves. If this member was removed, the application stops.</summary>
     public async Task<bool> Probe(SiloAddress relay, bool isStopping, CancellationToken cancellationToken)
     {
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -45,7 +45,13 @@ internal sealed class RelayClient(
         var sending = Send(relay, probe, ends.Token);
         sending.Ignore();
         await ((Task)sending.WaitAsync(ends.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return sending.IsCompletedSuccessfully && (await sending).Code == (int)StatusCode.OK;
+        var response = sending.IsCompletedSuccessfully ? await sending : NoResponse;
+        if (response.Detail == RelayServer.Removed.Detail)
+        {
+            store.Server!.Fail(response.Detail);
+        }
+
+        return response.Code == (int)StatusCode.OK;
     }
 
     /// <summary>Creates the client's transport through a silo.</summary>

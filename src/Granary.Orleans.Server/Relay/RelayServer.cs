@@ -12,10 +12,14 @@ namespace Granary.Orleans.Server.Relay;
 /// <remarks>A member has full access through the peer port already, so the relay gives no program more access than it has.</remarks>
 internal sealed class RelayServer(ApplicationStore store, RelayedSilos relayed, ILocalSiloDetails silo, Serializer serializer)
 {
-    // A removed member loses its access after this time.
+    /// <summary>The response to a member that was removed after it had started to relay. It has no other way to learn of that.</summary>
+    public static readonly StoreResponse Removed =
+        StoreResponse.Failure(new Status(StatusCode.PermissionDenied, "this instance's member has been removed from the cluster"));
+
+    // Reading a secret can be a query of the database.
     private static readonly TimeSpan SecretAge = TimeSpan.FromSeconds(1);
 
-    // A session outlasts a restart of the server, and a member's earlier one its successor, so that no request is admitted twice.
+    // Sessions are kept for the life of the process, as their keys are valid, so that no request is admitted twice.
     private readonly ConcurrentDictionary<string, Session> _bySecret = new();
     private readonly ConcurrentDictionary<ulong, Session> _byMember = new();
 
@@ -38,7 +42,9 @@ internal sealed class RelayServer(ApplicationStore store, RelayedSilos relayed, 
                 return null;
             }
 
-            var response = await Serve(serializer.Deserialize<RelayRequest>(plain)!, run, ends.Token).WaitAsync(ends.Token);
+            var response = IsMember(member, run)
+                ? await Serve(serializer.Deserialize<RelayRequest>(plain)!, run, ends.Token).WaitAsync(ends.Token)
+                : Removed;
             return session.Cipher.Encrypt(RelayCipher.Direction.Response, sequence, serializer.SerializeToArray(response));
         }
         catch (Exception exception) when (exception is OperationCanceledException or OrleansException or EngineUnavailableException)
@@ -47,17 +53,17 @@ internal sealed class RelayServer(ApplicationStore store, RelayedSilos relayed, 
         }
     }
 
+    private static bool IsMember(ulong id, ServerRun run) => run.Members.LastKnown.Any(member => member.Id == id);
+
     private async Task<Session?> SessionOf(ulong member, ServerRun run)
     {
-        if (_byMember.TryGetValue(member, out var known) && known.Confirmed.IsWithin(SecretAge))
+        var known = _byMember.GetValueOrDefault(member);
+        if (!IsMember(member, run) || known?.Confirmed.IsWithin(SecretAge) is true)
         {
             return known;
         }
 
-        var secret = run.Members is { Registry: { } registry } members && members.LastKnown.Any(one => one.Id == member)
-            ? await registry.ReadSecret(member)
-            : null;
-        if (secret is null)
+        if (await run.Members.Registry!.ReadSecret(member) is not { } secret)
         {
             return null;
         }

@@ -2,6 +2,7 @@ using Granary.Grains.Replication;
 using Granary.Hosting;
 using Granary.Hosting.Lifetime;
 using Granary.Settings;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Orleans.Server.Stores;
 
@@ -10,12 +11,15 @@ internal sealed class SupervisedServer : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _draining = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ILogger _logger;
     private volatile TaskCompletionSource<ServerRun> _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile ServerRun? _running;
+    private volatile Exception? _failure;
 
     public SupervisedServer(ServerOptions options, OuterHost outer, TimeSpan callTimeout)
     {
         CallTimeout = callTimeout;
+        _logger = outer.Loggers?.CreateLogger("Granary") ?? NullLogger.Instance;
 
         // The server must not inherit the trace or the request context of its first caller.
         using (ExecutionContext.SuppressFlow())
@@ -56,6 +60,13 @@ internal sealed class SupervisedServer : IAsyncDisposable
     /// <summary>Asks the other members to keep the quorum, because the application is stopping, and still has state to save.</summary>
     public void BeginDrain() => _draining.TrySetResult();
 
+    /// <summary>Ends the server for good, for a reason that it cannot notice itself.</summary>
+    public void Fail(string reason)
+    {
+        _failure ??= new ServerFailedException(reason);
+        _stopping.Cancel();
+    }
+
     // The source is only canceled, because a fatal error and the host can both stop the server.
     public async ValueTask DisposeAsync()
     {
@@ -73,15 +84,27 @@ internal sealed class SupervisedServer : IAsyncDisposable
             }
 
             await GranaryServer.Start(options, _stopping.Token, configureSilo: null, Supervise, outer);
-            return null;
+            return _failure;
         }
         catch (Exception exception)
         {
-            return _stopping.IsCancellationRequested && exception is OperationCanceledException ? null : exception;
+            return _stopping.IsCancellationRequested && exception is OperationCanceledException ? _failure : exception;
         }
     }
 
     private async Task<bool> Supervise(GranaryServer started)
+    {
+        var fullDisk = await ServeUntilEnd(started);
+        if (fullDisk is not null)
+        {
+            await fullDisk.WaitForSpace(_stopping.Token);
+        }
+
+        return !_stopping.IsCancellationRequested;
+    }
+
+    // Disposes of the server. Returns what its restart must wait for, if anything.
+    private async Task<FullDiskFailure?> ServeUntilEnd(GranaryServer started)
     {
         await using var server = started;
         using var run = new ServerRun(server, CallTimeout);
@@ -97,12 +120,12 @@ internal sealed class SupervisedServer : IAsyncDisposable
         _running = null;
         _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
         await run.End();
-        if (_stopping.IsCancellationRequested)
+        if (_stopping.IsCancellationRequested || server is { NeedsRestart: true, IsOutOfMemory: false, FailedService: null })
         {
-            return false;
+            return null;
         }
 
-        var canRestart = server is { NeedsRestart: true, IsOutOfMemory: false, FailedService: null };
-        return canRestart ? true : throw new ServerFailedException(await server.Failed);
+        var reason = await server.Failed;
+        return FullDiskFailure.Of(run, reason, _logger) ?? throw new ServerFailedException(reason);
     }
 }

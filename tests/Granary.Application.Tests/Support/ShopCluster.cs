@@ -21,11 +21,16 @@ internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Creates the instances without starting them.</summary>
-    public static async Task<ShopCluster> Prepare(ClusterEngine engine, ShopDeployment deployment = ShopDeployment.Hosted)
+    /// <param name="faults">The faults that the test will inject. Some need proxies or disks of their own.</param>
+    public static async Task<ShopCluster> Prepare(
+        ClusterEngine engine, ShopDeployment deployment = ShopDeployment.Hosted, params ReplicaFault[] faults)
     {
+        var product = deployment == ShopDeployment.SeparateEtcd ? Product.Etcd : Product.Granary;
+        var hasWires = faults.Contains(ReplicaFault.CutPeerLink);
+        int? diskMebibytes = faults.Contains(ReplicaFault.FullDisk) ? 2048 : null;
         MemberGroup group = engine == ClusterEngine.Raft
-            ? new RaftGroup(deployment == ShopDeployment.SeparateEtcd ? Product.Etcd : Product.Granary)
-            : await PostgresGroup.Start(0, hasWires: false, Cancellation);
+            ? new RaftGroup(product) { HasWires = hasWires, DiskMebibytes = diskMebibytes }
+            : await PostgresGroup.Start(0, hasWires, diskMebibytes, Cancellation);
         var cluster = new ShopCluster(group, deployment);
         if (deployment is ShopDeployment.SeparateEtcd or ShopDeployment.SeparateGranary)
         {
@@ -91,16 +96,16 @@ internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) 
         // The group's own list includes the members that were removed.
         var joiner = raft.PrepareJoiner();
         var members = Founders.Select(static shop => shop.Server).Append(joiner);
-        joiner.Flags.Add($"--initial-cluster={string.Join(',', members.Select(static one => $"{one.MemberName}={one.PeerAddress}"))}");
+        joiner.Flags.Add($"--initial-cluster={string.Join(',', members.Select(one => $"{one.MemberName}={raft.PeerUrlOf(one)}"))}");
         return joiner;
     }
 
-    public Task Add(Member member, bool isLearner) => ChangeMembers(admin => admin.AddMemberAsync([member.PeerAddress], isLearner));
+    public Task Add(Member member, bool isLearner) => ChangeMembers(admin => admin.AddMemberAsync([group.PeerUrlOf(member)], isLearner));
 
     public Task Remove(Member member) => ChangeMembers(async admin =>
     {
         var members = await admin.ListMembersAsync();
-        await admin.RemoveMemberAsync(members.Single(one => one.PeerUrls.Contains(member.PeerAddress)).Id);
+        await admin.RemoveMemberAsync(members.Single(one => one.PeerUrls.Contains(group.PeerUrlOf(member))).Id);
     });
 
     public async ValueTask DisposeAsync()

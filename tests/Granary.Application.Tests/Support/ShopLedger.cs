@@ -57,7 +57,7 @@ internal sealed class ShopLedger(bool hasQueues)
         ConcurrentBag<string> errors = [];
         var changing = change();
         var orders = Repeat(() => entry.Order($"{_orders++}"), TimeSpan.FromMilliseconds(500));
-        var items = Busy.Select(cart => Repeat(() => Add(cart), TimeSpan.FromMilliseconds(100)));
+        var items = Busy.Select(cart => Repeat(() => Add(entry, cart), TimeSpan.FromMilliseconds(100)));
         var parcels = _parcels.Select((_, stream) => Repeat(() => Publish(entry, stream), TimeSpan.FromMilliseconds(200)));
         await Task.WhenAll([changing, orders, .. items, .. parcels]);
         return errors;
@@ -78,11 +78,37 @@ internal sealed class ShopLedger(bool hasQueues)
                 await Task.WhenAny(changing, Task.Delay(pause));
             }
         }
+    }
 
-        async Task Add(string cart)
+    /// <summary>Waits until every cart so far, and new ones, have saved an item through an instance.</summary>
+    public async Task AddToAll(ShopInstance entry, TimeSpan deadline)
+    {
+        var added = Enumerable.Range(0, 30).Select(_ => $"new-{_carts++}");
+        var carts = _items.Keys.Union(_unsaved.Select(static one => one.Cart)).Union(Reminded).Union(added).ToList();
+        var adding = carts.Select(cart => Eventually.Holds($"the cart {cart} saves", () => TryAdd(cart), deadline, default));
+        await Task.WhenAll(adding).WaitAsync(deadline);
+        _unsaved.Clear();
+
+        async Task<bool> TryAdd(string cart)
         {
-            await entry.Call("add", cart);
-            _items.AddOrUpdate(cart, 1, static (_, items) => items + 1);
+            try
+            {
+                await Add(entry, cart);
+                return true;
+            }
+            catch (HttpRequestException)
+            {
+                return false;
+            }
+        }
+    }
+
+    /// <summary>Places enough orders to have one in each silo's partitions.</summary>
+    public async Task PlaceOrders(ShopInstance entry)
+    {
+        for (var order = 0; order < 20; order++)
+        {
+            await entry.Order($"{_orders++}");
         }
     }
 
@@ -118,6 +144,12 @@ internal sealed class ShopLedger(bool hasQueues)
         var count = int.Parse(await entry.Call("parcels", $"{stream}"), CultureInfo.InvariantCulture);
         Assert.True(count >= 0, $"Stream {stream} has skipped an item.");
         return count;
+    }
+
+    private async Task Add(ShopInstance entry, string cart)
+    {
+        await entry.Call("add", cart);
+        _items.AddOrUpdate(cart, 1, static (_, items) => items + 1);
     }
 
     private async Task Publish(ShopInstance entry, int stream)

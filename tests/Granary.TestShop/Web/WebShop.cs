@@ -37,6 +37,7 @@ public static class WebShop
 
         await using var app = builder.Build();
         app.MapPost("/{action}/{cart}/{item?}", Respond);
+        app.MapHealthChecks("/health/ready");
         app.Lifetime.ApplicationStarted.Register(static () => Console.WriteLine("The shop is ready to serve client requests."));
         await app.RunAsync(builder.Configuration["SHOP_URL"]);
         return Environment.ExitCode;
