@@ -17,7 +17,8 @@ internal sealed class PeerRequests(
     PublishedIndex published,
     LeaderContact contact,
     RaftLeader raftLeader,
-    ClusterStateClient state,
+    VoteRelease voteRelease,
+    Func<Task<StateResult>> discover,
     ReplicaSender sender,
     LogAdmission admission,
     PeerPort port,
@@ -49,9 +50,10 @@ internal sealed class PeerRequests(
             PeerRequest.BodyOneofCase.Host => new PeerResponse { Host = port.Hosting?.Report(request.Host) },
             PeerRequest.BodyOneofCase.Relay => new PeerResponse { Relay = port.Hosting?.Probe(from, request.Relay) ?? new() },
             PeerRequest.BodyOneofCase.TakeOver => Yield(from),
+            PeerRequest.BodyOneofCase.ReleaseVote => new PeerResponse { VoteRelease = await voteRelease.Handle(from, stopping) },
             PeerRequest.BodyOneofCase.ReadState or PeerRequest.BodyOneofCase.SwapState =>
                 new PeerResponse { State = await raftLeader.Handle(request).WaitAsync(stopping) },
-            PeerRequest.BodyOneofCase.Discover => new PeerResponse { State = await state.Discover() },
+            PeerRequest.BodyOneofCase.Discover => new PeerResponse { State = await discover() },
             PeerRequest.BodyOneofCase.Chunk => new PeerResponse { Chunk = await sender.Read(from, request.Chunk) },
             _ => await Handle(RaftMessages.Decode(from, request)!, stopping),
         };

@@ -76,36 +76,26 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         RaftEngineOptions options, PeerPort port, IStore? store, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
         var logger = loggers.CreateLogger<RaftEngine>();
-        if (!options.Directory.Exists && options.Host is null)
-        {
-            await Bootstrap.Begin(options, store, logger, cancellationToken);
-        }
-
-        var identity = options.Directory.ReadIdentity();
-        var log = options.Directory.OpenLog(options.Journal, logger);
         RaftMember member;
         try
         {
-            if (options.ForcesNewCluster)
+            if (!options.Directory.Exists && options.Host is null)
             {
-                await Bootstrap.ForceNewCluster(options, identity, log, logger);
+                await Bootstrap.Begin(options, port, store, logger, cancellationToken);
             }
 
-            IPortBinding binding = options.Host is { } host
-                ? new SharedPortBinding(port, identity.Cluster.ClusterId, host)
-                : new OwnPortBinding(port, logger);
-            binding.Open();
-            member = new RaftMember(options, identity, log, port, binding, logger);
+            member = await OpenMember(options, port, logger);
         }
-        catch
+        catch when (options.Host is null)
         {
-            log.Dispose();
+            await port.Close();
             throw;
         }
 
         try
         {
-            member.Stored.Durable = StoredReplica.PositionOf(store is null ? null : ReplicaCopy.StateOf(store), identity.Cluster.HasOrigin);
+            var hasOrigin = member.Identity.Cluster.HasOrigin;
+            member.Stored.Durable = StoredReplica.PositionOf(store is null ? null : ReplicaCopy.StateOf(store), hasOrigin);
             await member.Start(cancellationToken);
             return new RaftEngine(member);
         }
@@ -182,10 +172,37 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     public void CatchUp(Follower follower, CancellationToken cancellationToken) => _records!.CatchUp(cancellationToken);
 
+    /// <inheritdoc cref="VoteRelease.Request"/>
+    public Task<bool> ReleaseVote() => _member.VoteRelease.Request();
+
     public void Dispose() => _member.DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     private bool IsInTouch => _member.Registered.IsCompleted
         && (_member.RaftLeader.Won is not null || _member.Contact.LastMatch.IsWithin(_member.Options.Times.ElectionTimeout));
+
+    private static async Task<RaftMember> OpenMember(RaftEngineOptions options, PeerPort port, ILogger logger)
+    {
+        var identity = options.Directory.ReadIdentity();
+        var log = options.Directory.OpenLog(options.Journal, logger);
+        try
+        {
+            if (options.ForcesNewCluster)
+            {
+                await Bootstrap.ForceNewCluster(options, identity, log, logger);
+            }
+
+            IPortBinding binding = options.Host is { } host
+                ? new SharedPortBinding(port, identity.Cluster.ClusterId, host)
+                : new OwnPortBinding(port, logger);
+            binding.Open();
+            return new RaftMember(options, identity, log, port, binding, logger);
+        }
+        catch
+        {
+            log.Dispose();
+            throw;
+        }
+    }
 
     // A leader receives no requests, so its own term counts too.
     private bool IsRecent(LastSeen seen)

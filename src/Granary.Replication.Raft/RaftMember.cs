@@ -18,6 +18,7 @@ internal sealed class RaftMember : IAsyncDisposable
 {
     private readonly ConcurrentDictionary<ulong, LastSeen> _probedBy = new();
     private readonly IPortBinding _binding;
+    private readonly ListedMembers _listed;
     private readonly PeerGate _gate;
     private readonly RaftOptions _raft;
     private readonly NetworkTransport _transport;
@@ -29,6 +30,7 @@ internal sealed class RaftMember : IAsyncDisposable
     private readonly List<Task> _background = [];
     private RaftNode? _node;
     private volatile string _silo = "";
+    private volatile bool _isRegistered;
 
     /// <summary>Takes an open log and an open binding of the port, and closes both at its end.</summary>
     public RaftMember(RaftEngineOptions options, Identity identity, RaftLog log, PeerPort port, IPortBinding binding, ILogger logger)
@@ -41,7 +43,8 @@ internal sealed class RaftMember : IAsyncDisposable
         _logger = logger;
         View = new ClusterView(log, identity.Cluster);
         Published = new PublishedIndex(log);
-        _gate = new PeerGate(options, identity, View, Lifetime);
+        _listed = new ListedMembers(options);
+        _gate = new PeerGate(options, identity, View, _listed, Lifetime);
         _raft = new RaftOptions(Id, options.Times)
         {
             Clock = options.Clock,
@@ -58,6 +61,7 @@ internal sealed class RaftMember : IAsyncDisposable
         var alignment = new VoterAlignment(_raft, log, View, states, _handover, Client, options.Host, logger);
         RaftLeader = new RaftLeader(_raft, log, View, Published, states, _handover, alignment, binding, NewFeeds);
         State = new ClusterStateClient(_raft, RaftLeader, Client, View, Contact, Lifetime);
+        VoteRelease = new VoteRelease(_raft, log, View, RaftLeader, Client, logger);
         _sender = new ReplicaSender(Stored);
         _trimmer = new LogTrimmer(options, log, Published, Stored, _sender);
         var spool = new SnapshotSpool(options.Directory.SnapshotPath);
@@ -99,6 +103,8 @@ internal sealed class RaftMember : IAsyncDisposable
 
     public RaftLeader RaftLeader { get; }
 
+    public VoteRelease VoteRelease { get; }
+
     public StoredReplica Stored { get; } = new();
 
     public ReplicaFetcher Fetcher { get; }
@@ -123,14 +129,16 @@ internal sealed class RaftMember : IAsyncDisposable
         // The library logs each failed request, several times a second. The engine logs the changes that matter instead.
         var node = _node = await RaftNode.Start(Log, _raft, _transport, Fetcher, NullLogger.Instance, cancellationToken);
         var requests = new PeerRequests(
-            Identity.Cluster.ClusterId, Options.Times, Log, node, Published, Contact, RaftLeader, State, _sender, _admission, Port, Status);
+            Identity.Cluster.ClusterId, Options.Times, Log, node, Published, Contact, RaftLeader, VoteRelease, Discover, _sender,
+            _admission, Port, Status);
         var leader = new LeaderFailureDetector(node, Contact, Client, _gate, Options.Times);
         var maxRequestBytes = MessageLimits.OfRequest(Options.Journal(Options.Directory.Path).MaxRecordBytes);
         var server = new PeerServer(_gate, maxRequestBytes, requests.Handle, leader.OnClosed, _logger);
+        var registration = new MemberRegistration(Options, Identity, State, _listed, isLogEmpty: Log.LastIndex == 0, _logger);
         _background.AddRange(
         [
             _binding.Serve(server, Lifetime, stopping => leader.ShowReachability(() => Log.Voters.Ids.Contains(Id), stopping)),
-            Registered = Lifetime.Run(new MemberRegistration(Options, Identity, State, _logger).Run),
+            Registered = Lifetime.Run(stopping => Register(registration, stopping)),
             Lifetime.Run(stopping => RaftLeader.Run(node, stopping)),
             Lifetime.Run(_trimmer.Run),
             Lifetime.Run(Probe),
@@ -139,6 +147,12 @@ internal sealed class RaftMember : IAsyncDisposable
             Lifetime.Run(new SlowDiskTransfer(_raft, Log, View, RaftLeader, Client, _logger).Run),
             Lifetime.Run(async stopping => Lifetime.Fail((await Log.Failed.WaitAsync(stopping)).Message)),
         ]);
+
+        // The port is open by now, so of two members that start concurrently, at least one finds the other.
+        if (_listed.IsCurrent)
+        {
+            await new OtherStoreCheck(Options, Identity, View.Latest, _logger).Run(cancellationToken);
+        }
     }
 
     public RaftLogEngine Attach(Replica replica, Follower follower, KnownLeader known)
@@ -182,6 +196,22 @@ internal sealed class RaftMember : IAsyncDisposable
 
     private MemberFeeds NewFeeds(RaftTerm term, CancellationToken termEnded) =>
         new(_raft, Log, View, Published, _transport, Lifetime, term, termEnded);
+
+    private async Task Register(MemberRegistration registration, CancellationToken stopping)
+    {
+        await registration.Run(View.Latest, stopping);
+        _isRegistered = true;
+    }
+
+    private async Task<StateResult> Discover()
+    {
+        // Read first, so that the state is at least as new.
+        var isRegistered = _isRegistered;
+        var result = await State.Discover();
+        result.IsRegistered = isRegistered;
+        result.ListedPeerUrls.Add(_listed.Urls);
+        return result;
+    }
 
     private MemberStatus Status(ulong caller)
     {

@@ -3,7 +3,11 @@ namespace Granary.Settings;
 /// <summary>Selects the Raft engine when the settings or the data directory call for it, and checks that the cluster settings fit the engine.</summary>
 internal static class EngineChoice
 {
-    private static readonly string[] RaftFlags = ["initial-cluster", "initial-cluster-state", "initial-cluster-token", "strict-reconfig-check", "raft-log-bytes"];
+    private static readonly string[] RaftFlags =
+    [
+        "initial-cluster", "initial-cluster-state", "initial-cluster-token", "initial-cluster-wait", "strict-reconfig-check",
+        "raft-log-bytes",
+    ];
 
     /// <exception cref="SettingsException">The settings contradict the engine that they name.</exception>
     public static ServerOptions BySettings(ServerOptions options, List<Setting> settings, Action<string> warn)

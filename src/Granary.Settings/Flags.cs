@@ -59,12 +59,18 @@ internal static class Flags
         ]),
         new("Raft engine",
         [
-            new("initial-cluster", "NAME=URL,...", "All members and their peer URLs, for the first start. Several members select the Raft engine (default: only this member).",
+            new("initial-cluster", "NAME=URL,...",
+                "All members and their peer URLs: the founders, and later those that may join. " +
+                "Several members select the Raft engine (default: only this member).",
                 (o, v) => o with { Raft = o.Raft with { InitialCluster = v } }),
             new("initial-cluster-state", "STATE", "new founds a cluster; existing joins one after `etcdctl member add` (default: new).",
                 (o, v) => o with { Raft = o.Raft with { IsJoining = v is "new" or "existing" ? v == "existing" : throw new FormatException($"\"{v}\" is neither new nor existing") } }),
             new("initial-cluster-token", "TOKEN", "Distinguishes a new cluster from others with the same members (default: etcd-cluster).",
                 (o, v) => o with { Raft = o.Raft with { Token = v } }),
+            new("initial-cluster-wait", "DURATION",
+                "How long a founder without data waits for listed members that do not respond, because they may have a store " +
+                "(default: 0, and 5m with UseGranary).",
+                (o, v) => o with { Raft = o.Raft with { InitialClusterWait = Interval(v) } }, IsOwn: true),
             new("strict-reconfig-check", "", "Reject adding or removing a member if that endangers the quorum (default: true).",
                 (o, v) => o with { Raft = o.Raft with { ChecksReconfiguration = FlagValues.Bool(v) } }),
             new("force-new-cluster", "", "Remove all other members at this start, to recover from the loss of the quorum (default: false).",

@@ -11,6 +11,9 @@ internal sealed record RaftSettings
 
     public string Token { get; init; } = Founders.DefaultToken;
 
+    /// <summary>Null for the default, which depends on the kind of host.</summary>
+    public TimeSpan? InitialClusterWait { get; init; }
+
     public bool IsJoining { get; init; }
 
     public bool IsWitness { get; init; }

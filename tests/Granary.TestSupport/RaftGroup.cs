@@ -56,6 +56,22 @@ public sealed class RaftGroup(Product product, params string[] flags) : MemberGr
         return server;
     }
 
+    /// <summary>Gives every member a new peer URL for its next start, in its flags only, and returns those URLs.</summary>
+    public Dictionary<Server, string> ChangePeerUrls(string scheme)
+    {
+        var urls = Servers.ToDictionary(static server => server, _ => $"{scheme}://127.0.0.1:{LoopbackPorts.Take()}");
+        var list = string.Join(',', urls.Select(static member => $"{member.Key.MemberName}={member.Value}"));
+        foreach (var (server, url) in urls)
+        {
+            server.Flags.Add($"--listen-peer-urls={url}");
+            server.Flags.Add($"--initial-advertise-peer-urls={url}");
+            server.Flags.Add($"--initial-cluster={list}");
+            server.Flags.Add($"--peer-auto-tls={scheme == "https"}");
+        }
+
+        return urls;
+    }
+
     /// <summary>Creates a read replica without starting it.</summary>
     public Server PrepareReadReplica() => NewMember(product, [.. flags, "--read-replica", $"--initial-cluster={InitialCluster}"]);
 

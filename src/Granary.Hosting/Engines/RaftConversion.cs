@@ -41,11 +41,13 @@ internal static class RaftConversion
             throw new SettingsException($"{directory.Path} holds the data of a single server: give a read replica an empty data directory");
         }
 
-        if (options.Raft.NamesSeveralMembers && !directory.Raft.HasAddedMember)
+        // The other listed members join this one, and look for it at its listed URLs.
+        var listError = options.Raft.NamesSeveralMembers && !directory.Raft.HasAddedMember
+            ? RaftSettings.InitialClusterOf(options).ErrorOf(options.Name, RaftSettings.PeerUrlsOf(options))
+            : null;
+        if (listError is not null)
         {
-            throw new SettingsException(
-                $"{directory.Path} holds the data of a single server, which the other members in --initial-cluster do not have. " +
-                "Start it without that flag and add them with `etcdctl member add`, or restore a snapshot of it on every member");
+            throw new SettingsException(listError);
         }
 
         RefuseIfHeld(options);

@@ -21,6 +21,7 @@ internal static class RaftEngineSettings
         Name = options.Name,
         PeerUrls = RaftSettings.PeerUrlsOf(options),
         InitialCluster = RaftSettings.InitialClusterOf(options),
+        InitialClusterWait = options.Raft.InitialClusterWait ?? TimeSpan.Zero,
         Journal = path => options.Named is null
             ? LogSizes.For(path, options.MaxRequestBytes)
             : LogSizes.ForNamedStore(path, options.MaxRequestBytes),

@@ -10,6 +10,9 @@ namespace Granary.Hosting.Engines;
 /// <param name="host">Set for a named store, which has neither a port nor a silo of its own.</param>
 internal sealed class RaftModule(ServerContext server, PeerNetwork network, IReplicaHost? host = null) : ClusterModule(server, network)
 {
+    // Covers a slow deployment or a volume that moves to another machine. The server program founds without a wait, as etcd does.
+    private static readonly TimeSpan ApplicationClusterWait = TimeSpan.FromMinutes(5);
+
     /// <summary>Null until Raft has started.</summary>
     public RaftEngine? Raft { get; private set; }
 
@@ -38,6 +41,10 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
         return await StartMember(resources, disk, cancellationToken);
     }
 
+    /// <summary>Lets the other of two voters continue alone once this one has stopped, and returns whether it does.</summary>
+    /// <remarks>Only an application does this. A server keeps etcd's rule that every write needs both.</remarks>
+    public async Task<bool> ReleaseVote() => Server.Outer is not null && await Raft!.ReleaseVote();
+
     /// <summary>Starts Raft on a locked directory, whose replica may be open already.</summary>
     public async Task<ServerStorage> StartMember(ResourceStack resources, DiskReplica disk, CancellationToken cancellationToken)
     {
@@ -55,6 +62,12 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
             Host = host,
             FailsOverGrains = host is null && Server.FailsOverGrains,
         };
+        if (Server.Outer is { } outer)
+        {
+            var wait = Options.Raft.InitialClusterWait ?? ApplicationClusterWait;
+            settings = settings with { InitialClusterWait = wait, WithSettingNames = outer.WithSettingNames };
+        }
+
         var engine = Raft = resources.Add(await RaftEngine.Start(settings, Network.Port, store, Loggers, cancellationToken));
         engine.Observe(Server.Diagnostics.Meters);
         await OwnThread.Run(() => engine.Seed(store, fromScratch: false, cancellationToken));

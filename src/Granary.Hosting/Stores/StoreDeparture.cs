@@ -37,15 +37,22 @@ internal sealed partial class StoreDeparture(
     public async Task Run(CancellationToken shutdown)
     {
         phase.Enter(MemberPhase.Leaving);
+        List<Peer> abandoned = [];
         try
         {
-            await WaitForApplications(shutdown);
+            abandoned = await WaitForApplications(shutdown);
         }
         finally
         {
             using var deadline = new CancellationTokenSource();
             using var extension = shutdown.Register(() => deadline.CancelAfter(StoreGrace));
             await store.Stop(deadline.Token);
+        }
+
+        var isVoteReleased = IsIntact && await store.ReleaseVote();
+        if (abandoned.Count > 0 && !isVoteReleased)
+        {
+            LogAbandoned(logger, NamesOf(abandoned));
         }
     }
 
@@ -61,7 +68,8 @@ internal sealed partial class StoreDeparture(
 
     private static string NamesOf(List<Peer> peers) => string.Join(", ", peers.Select(static peer => peer.Member.Name));
 
-    private async Task WaitForApplications(CancellationToken shutdown)
+    // Returns the members whose applications lose the quorum with this member's vote.
+    private async Task<List<Peer>> WaitForApplications(CancellationToken shutdown)
     {
         var members = store.Services.GetRequiredService<IMembers>().LastKnown;
         var peers = IsIntact && !store.Storage!.Leadership.IsLearner ? await FindPeers(members) : [];
@@ -77,7 +85,7 @@ internal sealed partial class StoreDeparture(
             var remainingVotes = peers.Count(static peer => peer is { Phase: MemberPhase.Running, Member.IsLearner: false });
             if (dependents.Count == 0 || remainingVotes >= quorum)
             {
-                return;
+                return [];
             }
 
             var isAnyDraining = dependents.Exists(static peer => peer.Phase == MemberPhase.Draining);
@@ -85,12 +93,7 @@ internal sealed partial class StoreDeparture(
             {
                 // A witness has no silo to ask, and usually keeps running.
                 var witnesses = members.Count(static member => member is { Silo.Length: 0, Name.Length: > 0 });
-                if (isAnyDraining || remainingVotes + witnesses < quorum)
-                {
-                    LogAbandoned(logger, NamesOf(dependents));
-                }
-
-                return;
+                return isAnyDraining || remainingVotes + witnesses < quorum ? dependents : [];
             }
 
             if (isAnyDraining && !hasLogged)
@@ -102,6 +105,8 @@ internal sealed partial class StoreDeparture(
 
             await Task.Delay(PollInterval, CancellationToken.None);
         }
+
+        return [];
     }
 
     private async Task<List<Peer>> FindPeers(IReadOnlyList<RegisteredMember> members)

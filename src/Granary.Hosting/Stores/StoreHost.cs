@@ -26,6 +26,7 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
     private readonly StoreContainer _container = new();
     private readonly TaskCompletionSource<StoreCatalog> _catalog = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ClusterGrowth? _growth;
+    private volatile RaftModule? _raft;
 
     /// <summary>The replica and the log; null until they are open.</summary>
     public ServerStorage? Storage { get; private set; }
@@ -75,7 +76,11 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
             OpenCatalog(raft);
         }
 
-        void OpenCatalog(RaftModule module) => _catalog.SetResult(new StoreCatalog(module.Raft!));
+        void OpenCatalog(RaftModule module)
+        {
+            _raft = module;
+            _catalog.SetResult(new StoreCatalog(module.Raft!));
+        }
     }
 
     /// <summary>Offers the default store's services to the process and an embedding application, and its membership to the silo.</summary>
@@ -124,6 +129,9 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
             await _container.Stop(cancellationToken);
         }
     }
+
+    /// <inheritdoc cref="RaftModule.ReleaseVote"/>
+    public async Task<bool> ReleaseVote() => _raft is { } raft && await raft.ReleaseVote();
 
     /// <summary>Disposes of the services, and closes whatever has been opened.</summary>
     public async ValueTask DisposeAsync()

@@ -65,7 +65,7 @@ internal static partial class SettingsSection
 
     public static OrleansConfigurationException Explain(Exception failure) => new($"Granary cannot start: {WithKeys(failure.Message)}");
 
-    private static string WithKeys(string message) =>
+    public static string WithKeys(string message) =>
         FlagName().Replace(message, static match => ByKey.TryGetValue(Bare(match.Value), out var flag) ? KeyOf(flag) : match.Value);
 
     private static string Bare(string name) => string.Concat(name.Where(static letter => letter is not ('-' or '_')));

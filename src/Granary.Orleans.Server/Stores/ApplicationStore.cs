@@ -141,11 +141,12 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
     {
         var shutdownTimeout = _services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
         var callTimeout = _services.GetRequiredService<IOptions<GranaryClientOptions>>().Value.CallTimeout;
+        var outer = new OuterHost(_loggers, ConfigureSilo, SettingsSection.WithKeys);
 
         // A shared server outlives the log of the silo that has started it.
         return _deployment.IsTestCluster
-            ? new(_deployment.Server! with { LogLevel = LogLevel.Warning }, new OuterHost(Loggers: null, ConfigureSilo), callTimeout)
-            : new(_deployment.Server!, new OuterHost(_loggers, ConfigureSilo), callTimeout);
+            ? new(_deployment.Server! with { LogLevel = LogLevel.Warning }, outer with { Loggers = null }, callTimeout)
+            : new(_deployment.Server!, outer, callTimeout);
 
         void ConfigureSilo(ISiloBuilder silo)
         {

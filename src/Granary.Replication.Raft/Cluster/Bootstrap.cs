@@ -43,11 +43,13 @@ public static partial class Bootstrap
 
     /// <summary>Creates the Raft directory at a member's first start. It asks the other members first, because this one may have run before and lost its data.</summary>
     /// <param name="options">The member's settings.</param>
+    /// <param name="port">Its peer port. It is opened if the member has to wait, and then stays open.</param>
     /// <param name="store">Its store; null for a witness.</param>
     /// <param name="logger">Logs the wait for other members.</param>
     /// <param name="cancellationToken">A token that cancels the start.</param>
     /// <exception cref="EngineFailedException">The cluster does not accept this member.</exception>
-    internal static async Task Begin(RaftEngineOptions options, IStore? store, ILogger logger, CancellationToken cancellationToken)
+    internal static async Task Begin(
+        RaftEngineOptions options, PeerPort port, IStore? store, ILogger logger, CancellationToken cancellationToken)
     {
         if (options.IsReadReplica)
         {
@@ -66,56 +68,38 @@ public static partial class Bootstrap
         }
 
         var own = options.InitialCluster.StateOf(store is null ? 0 : ReplicaCopy.Fingerprint(store));
-        var ownId = options.InitialCluster.IdOf(options.Name);
-        var ownUrls = options.PeerUrls.Concat(options.InitialCluster.UrlsOf(options.Name)).ToList();
         if (store is not null && (ReplicaCopy.StateOf(store) is not { AppliedIndex: 0 } || (own.HasOrigin && options.IsJoining)))
         {
             throw StoreNotEmpty(options);
         }
 
-        for (var retries = new RetryLog("the members in --initial-cluster", logger); ; await Task.Delay(RetryInterval, cancellationToken))
+        var firstStart = new FirstStart(options, own);
+        var started = options.Clock.GetTimestamp();
+        for (var retries = NewRetryLog(options, logger); ; await Task.Delay(RetryInterval, cancellationToken))
         {
-            var (found, failure) = await Discover(options, cancellationToken);
-            var cluster = found?.Cluster;
-            var row = cluster?.Members.FirstOrDefault(row => UrlComparer.Overlap(row.PeerUrls, ownUrls));
-
-            // A founder checks only the cluster that it would found. A witness has no data to derive that cluster's ID from.
-            var isRelated = options.IsJoining || cluster?.ClusterId == own.ClusterId
-                || (!own.HasOrigin && (cluster?.Find(ownId) is not null || cluster?.Removed.Contains(ownId) is true));
-            if (isRelated && row is not null && row.HasStarted() && (found!.IsConfirmed || !options.IsJoining))
+            var responses = await Discovery.Ask(options, ListedMembers.Others(options), cancellationToken);
+            switch (firstStart.Decide(responses, options.Clock.GetElapsedTime(started)))
             {
-                throw new EngineFailedException(MemberErrors.DataLost(options, row.Id));
+                case FirstStart.Found found:
+                    if (found.Warning is { } warning)
+                    {
+                        LogFoundedWithout(logger, options.WithSettingNames(warning));
+                    }
+
+                    await Found(options, found.Cluster);
+                    return;
+                case FirstStart.Join join:
+                    await options.Directory.Create(NewIdentity(options, join.MemberId, join.Cluster), options.Journal, bootstrap: null);
+                    return;
+                case FirstStart.Wait wait:
+                    retries.Failed(options.WithSettingNames(wait.Reason));
+                    break;
             }
 
-            if (isRelated && row is null && found is { IsConfirmed: true })
+            if (!own.HasOrigin && !port.IsOpen)
             {
-                throw new EngineFailedException(cluster!.Removed.Contains(ownId) ? MemberErrors.Removed(options, ownId) : MemberErrors.NotAdded(options));
+                EmptyMemberGate.Serve(port, options.Security, logger);
             }
-
-            if (isRelated && row is not null && !row.HasStarted())
-            {
-                // A founder that is late must still be able to vote in the first election, so it starts its log as the others did if it knows how.
-                var founding = cluster!.ClusterId == own.ClusterId ? own : cluster;
-                var knowsFirstState = ReferenceEquals(founding, own) || cluster.Sequence == 1;
-                if (row.Id == ownId && knowsFirstState)
-                {
-                    await Found(options, founding);
-                }
-                else
-                {
-                    await options.Directory.Create(NewIdentity(options, row.Id, cluster), options.Journal, bootstrap: null);
-                }
-
-                return;
-            }
-
-            if (!options.IsJoining && !options.IsWitness && !isRelated)
-            {
-                await Found(options, own);
-                return;
-            }
-
-            retries.Failed(failure ?? (isRelated ? "the cluster has no leader" : "they belong to another cluster"));
         }
     }
 
@@ -183,6 +167,9 @@ public static partial class Bootstrap
         "whose revisions are used again. To prevent that, create the store again from a snapshot, with --bump-revision.")]
     private static partial void LogRecovered(ILogger logger, string store, ulong id, string members);
 
+    [LoggerMessage(14, LogLevel.Warning, "Creating a new, empty store: {Reason}")]
+    private static partial void LogFoundedWithout(ILogger logger, string reason);
+
     [LoggerMessage(10, LogLevel.Warning, "--force-new-cluster has removed {Count} other members. Remove the flag now: it does the same at every start.")]
     private static partial void LogForced(ILogger logger, int count);
 
@@ -207,9 +194,10 @@ public static partial class Bootstrap
             throw StoreNotEmpty(options);
         }
 
-        for (var retries = new RetryLog("the members in --initial-cluster", logger); ; await Task.Delay(RetryInterval, cancellationToken))
+        for (var retries = NewRetryLog(options, logger); ; await Task.Delay(RetryInterval, cancellationToken))
         {
-            var (found, failure) = await Discover(options, cancellationToken);
+            var responses = await Discovery.Ask(options, ListedMembers.Others(options), cancellationToken);
+            var found = responses.Newest()?.State;
             if (found is { IsConfirmed: true, Cluster: var cluster })
             {
                 var identity = NewIdentity(options, ReadReplicas.ChooseId(found, options), cluster);
@@ -217,9 +205,12 @@ public static partial class Bootstrap
                 return;
             }
 
-            retries.Failed(failure ?? "the cluster has no leader");
+            retries.Failed(found is null ? responses.Failures() : "the cluster has no leader");
         }
     }
+
+    private static RetryLog NewRetryLog(RaftEngineOptions options, ILogger logger) =>
+        new(options.WithSettingNames("the members in --initial-cluster"), logger);
 
     private static EngineFailedException StoreNotEmpty(RaftEngineOptions options) => new(
         $"the data directory has a store but no {Path.GetFileName(options.Directory.Path)} folder, so it cannot join a cluster: " +
@@ -234,30 +225,4 @@ public static partial class Bootstrap
         log =>
             log.Bootstrap(
                 new VoterSet(cluster.Members.Select(static row => row.Id)), term: 1, new LogSummary { Cluster = cluster }.ToByteArray()));
-
-    // Returns the most recent state that any of the other members has.
-    private static async Task<(StateResult? Found, string? Failure)> Discover(RaftEngineOptions options, CancellationToken cancellationToken)
-    {
-        var urls = options.InitialCluster.Members.Where(member => member.Name != options.Name).SelectMany(static member => member.Urls);
-        var responses = await Task.WhenAll(urls.Select(url => Invoke(options, url, cancellationToken)));
-        var found = responses.Select(static response => response.State).OfType<StateResult>().MaxBy(static state => (state.IsConfirmed, state.Cluster.Sequence));
-        return (found, found is null ? string.Join("; ", responses.Select(static response => response.Failure)) : null);
-    }
-
-    private static async Task<(StateResult? State, string? Failure)> Invoke(
-        RaftEngineOptions options, string url, CancellationToken cancellationToken)
-    {
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        deadline.CancelAfter(TimeSpan.FromSeconds(5));
-        try
-        {
-            using var connection = await PeerConnection.Connect(url, new Hello(), options.Security, deadline.Token);
-            return ((await connection.Receive(PeerResponse.Parser, MessageLimits.StateBytes, deadline.Token)).State, null);
-        }
-        catch (Exception exception) when (PeerConnection.IsFailure(exception))
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            return (null, $"{url}: {(exception is OperationCanceledException ? "no response" : exception.GetBaseException().Message)}");
-        }
-    }
 }

@@ -7,6 +7,9 @@ namespace Granary.Replication.Raft.Cluster;
 /// <summary>Queries and edits of a <see cref="ClusterState"/>.</summary>
 internal static class ClusterStates
 {
+    // Every change carries the whole state, so this list is bounded.
+    private const int MaxRemovedUrls = 32;
+
     public static MemberRow? Find(this ClusterState state, ulong id)
     {
         for (var i = 0; i < state.Members.Count; i++)
@@ -19,6 +22,10 @@ internal static class ClusterStates
 
         return null;
     }
+
+    /// <summary>The member that has one of these peer URLs.</summary>
+    public static MemberRow? FindAt(this ClusterState state, IEnumerable<string> urls) =>
+        state.Members.FirstOrDefault(row => UrlComparer.Overlap(row.PeerUrls, urls));
 
     /// <summary>The name of a member, or its ID if it has none or was removed; empty for 0.</summary>
     public static string NameOf(this ClusterState state, ulong id) =>
@@ -37,6 +44,7 @@ internal static class ClusterStates
         {
             state.Members.Remove(member);
             state.Removed.Add(id);
+            state.RecordRemovedUrls(member);
             state.RetireSilos(silo => silo.MemberId == id);
             state.RaiseVersion();
             foreach (var replica in state.Stores.SelectMany(static store => store.Replicas).Where(replica => replica.Host == id))
@@ -75,4 +83,15 @@ internal static class ClusterStates
             Release = member.Release,
             MaxVersion = member.MaxVersion,
         };
+
+    private static void RecordRemovedUrls(this ClusterState state, MemberRow member)
+    {
+        // Read replicas come and go, and would displace the voters.
+        if (!member.IsReplica())
+        {
+            var urls = state.RemovedPeerUrls.Except(member.PeerUrls).Concat(member.PeerUrls).TakeLast(MaxRemovedUrls).ToList();
+            state.RemovedPeerUrls.Clear();
+            state.RemovedPeerUrls.Add(urls);
+        }
+    }
 }

@@ -6,18 +6,22 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Replication.Raft.Cluster;
 
 /// <summary>Records this process in the cluster state: its data directory and its release. That also retires its earlier silos.</summary>
-internal sealed class MemberRegistration(RaftEngineOptions options, Identity identity, ClusterStateClient state, ILogger logger)
+/// <param name="isLogEmpty">Whether no leader has sent this member an entry yet.</param>
+internal sealed partial class MemberRegistration(
+    RaftEngineOptions options, Identity identity, ClusterStateClient state, ListedMembers listed, bool isLogEmpty, ILogger logger)
 {
     /// <summary>Registers the member, and waits for a leader for as long as that takes.</summary>
+    /// <param name="stored">The cluster state in this member's directory.</param>
     /// <exception cref="EngineFailedException">The cluster does not accept this member.</exception>
-    public async Task Run(CancellationToken stopping)
+    public async Task Run(ClusterState stored, CancellationToken stopping)
     {
+        var movesToListedUrls = ComparePeerUrls(stored);
         var retries = new RetryLog("the cluster", logger);
         while (true)
         {
             try
             {
-                await state.Change((next, _) => Register(next));
+                await state.Change((next, _) => Register(next, movesToListedUrls));
                 return;
             }
             catch (EtcdException refusal)
@@ -33,7 +37,30 @@ internal sealed class MemberRegistration(RaftEngineOptions options, Identity ide
         }
     }
 
-    private void Register(ClusterState next)
+    [LoggerMessage(15, LogLevel.Warning, "The stored peer URLs of this member differ from its settings: {Remedy}")]
+    private static partial void LogOtherUrls(ILogger logger, string remedy);
+
+    // Returns whether the listed URLs replace the stored ones. A single member may have run on loopback, and needs no one's consent.
+    private bool ComparePeerUrls(ClusterState stored)
+    {
+        if (options.Host is not null || stored.Find(identity.MemberId) is not { } self || HasUrlAlike(self))
+        {
+            return false;
+        }
+
+        if (stored.Members.Count == 1 && listed.IsCurrent)
+        {
+            return true;
+        }
+
+        LogOtherUrls(logger, options.WithSettingNames(MemberErrors.OtherUrls(options, self)));
+        return false;
+    }
+
+    private bool HasUrlAlike(MemberRow self) =>
+        UrlComparer.Overlap(self.PeerUrls, options.PeerUrls) || UrlComparer.ResolveAlike(self.PeerUrls, options.PeerUrls);
+
+    private void Register(ClusterState next, bool movesToListedUrls)
     {
         var id = identity.MemberId;
         if (options.IsReadReplica)
@@ -47,6 +74,13 @@ internal sealed class MemberRegistration(RaftEngineOptions options, Identity ide
             next.Members.Add(new MemberRow { Id = id, PeerUrls = { options.PeerUrls } });
         }
 
+        // It was admitted as a listed member. Once it has entries, it has had a row, and only a forced recovery can have dropped that.
+        var addsItself = isLogEmpty && identity.Cluster.Find(id) is null && options is { Host: null, IsReadReplica: false };
+        if (addsItself)
+        {
+            listed.Admit(next, id);
+        }
+
         var row = next.Find(id) ?? throw new EngineFailedException(MemberErrors.Removed(options, id));
         if (row.HasStarted() && row.DirectoryId != identity.DirectoryId)
         {
@@ -54,6 +88,12 @@ internal sealed class MemberRegistration(RaftEngineOptions options, Identity ide
         }
 
         ClusterVersion.Require(next.Version);
+        if (movesToListedUrls)
+        {
+            row.PeerUrls.Clear();
+            row.PeerUrls.Add(options.PeerUrls);
+        }
+
         row.Name = options.Name;
         row.DirectoryId = identity.DirectoryId;
         row.IsWitness = identity.IsWitness;

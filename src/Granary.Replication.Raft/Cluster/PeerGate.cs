@@ -6,7 +6,8 @@ using Granary.Replication.Raft.Wire;
 namespace Granary.Replication.Raft.Cluster;
 
 /// <summary>Decides with which processes this member communicates, and remembers what they have stated about themselves.</summary>
-internal sealed class PeerGate(RaftEngineOptions options, Identity identity, ClusterView view, EngineLifetime lifetime) : IPeerGate
+internal sealed class PeerGate(
+    RaftEngineOptions options, Identity identity, ClusterView view, ListedMembers listed, EngineLifetime lifetime) : IPeerGate
 {
     private readonly ConcurrentDictionary<ulong, Hello> _hellos = new();
 
@@ -32,9 +33,10 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
     /// <summary>The URLs to try for a member. Those that it has stated itself cover a member that this one's log does not have yet.</summary>
     public IReadOnlyList<string> UrlsOf(ulong member)
     {
-        var logged = view.Latest.Find(member)?.PeerUrls ?? [];
+        var row = view.Latest.Find(member);
+        var logged = row?.PeerUrls ?? [];
         var stated = _hellos.GetValueOrDefault(member)?.PeerUrls ?? [];
-        return [.. (options.Host?.PeerUrlsOf(member) ?? []).Union(logged).Union(stated)];
+        return [.. (options.Host?.PeerUrlsOf(member) ?? []).Union(logged).Union(stated).Union(listed.UrlsOf(row?.Name))];
     }
 
     public Refusal Admit(Hello other)
@@ -76,14 +78,21 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
             lifetime.Fail(MemberErrors.DataLost(options, identity.MemberId));
         }
 
-        return new IOException(refusal switch
+        return new IOException(options.WithSettingNames(refusal switch
         {
             Refusal.OtherCluster =>
                 $"cluster ID mismatch: it is in cluster {other.ClusterId:x}, and this member in {identity.Cluster.ClusterId:x}. All founding members need the same " +
-                "--initial-cluster, --initial-cluster-token and restored snapshot; correct them, and remove the data directory of the wrong member",
+                "--initial-cluster, --initial-cluster-token and restored snapshot; correct them, and remove the data directory of the " +
+                $"wrong member. If most members have lost their data instead, {MemberErrors.KeepData}",
             Refusal.StoreNotOpen => "its replica of this store is not open",
             Refusal.Removed => "it reports that this member has been removed",
-            _ => "it knows this member with another data directory",
-        });
+            _ => OtherDirectory("it knows this member with another data directory"),
+        }));
     }
+
+    public IOException NotAdmitted(Refusal refusal) => new(refusal == Refusal.OtherDirectory
+        ? options.WithSettingNames(OtherDirectory("it has lost its data directory"))
+        : "it has been removed");
+
+    private string OtherDirectory(string finding) => options.Host is null ? MemberErrors.OtherDirectory(finding) : finding;
 }

@@ -19,8 +19,14 @@ public sealed record RaftEngineOptions
     /// <summary>The URLs at which the other members reach this one.</summary>
     public required IReadOnlyList<string> PeerUrls { get; init; }
 
-    /// <summary>The members at the first start. It is ignored afterwards.</summary>
+    /// <summary>The members at the first start. <see cref="ListedMembers"/> describes its use at later starts.</summary>
     public required InitialCluster InitialCluster { get; init; }
+
+    /// <summary>How long a founder without data waits for listed members that do not respond, because they may have a store.</summary>
+    public TimeSpan InitialClusterWait { get; init; }
+
+    /// <summary>Replaces the flags in a logged message with the names under which the operator sets them.</summary>
+    public Func<string, string> WithSettingNames { get; init; } = static message => message;
 
     /// <summary>Returns the settings of a journal in a directory.</summary>
     public required Func<string, SegmentLogOptions> Journal { get; init; }

@@ -42,6 +42,8 @@ internal sealed class RaftLeader(
     /// <summary>When this member was last the leader.</summary>
     public LastSeen LastLed { get; } = new();
 
+    public bool HasStopped => _hasStopped;
+
     public bool IsReady => !_hasStopped && LastReady.IsWithin(options.Times.ElectionTimeout);
 
     /// <summary>Records that the role loop will claim no further term.</summary>

@@ -16,7 +16,7 @@ internal static class ReadReplicas
     public static ulong ChooseId(StateResult current, RaftEngineOptions options)
     {
         var state = current.Cluster.Clone();
-        var id = WithSameUrl(state, options) is { IsLearner: true } added && !added.HasStarted() ? added.Id : RandomId.New();
+        var id = state.FindAt(options.PeerUrls) is { IsLearner: true } added && !added.HasStarted() ? added.Id : RandomId.New();
         Admit(state, id, options);
         try
         {
@@ -35,7 +35,7 @@ internal static class ReadReplicas
     {
         if (state.Find(id) is null && !state.Removed.Contains(id))
         {
-            if (WithSameUrl(state, options) is { } other)
+            if (state.FindAt(options.PeerUrls) is { } other)
             {
                 state.RemoveMember(other.IsReplica() && other.Name == options.Name ? other.Id : throw new EngineFailedException(
                     $"member {other.Id:x} already has the peer URL {string.Join(',', other.PeerUrls)}: give this read replica " +
@@ -60,7 +60,4 @@ internal static class ReadReplicas
 
     /// <summary>A promotion does not clear the mark, because a member of an earlier release may perform it.</summary>
     public static bool IsReplica(this MemberRow row) => row is { IsLearner: true, IsReadReplica: true };
-
-    private static MemberRow? WithSameUrl(ClusterState state, RaftEngineOptions options) =>
-        state.Members.FirstOrDefault(row => UrlComparer.Overlap(row.PeerUrls, options.PeerUrls));
 }

@@ -158,7 +158,8 @@ internal sealed partial class PeerClient(IPeerGate gate, ClusterTimes times, Act
             return new IOException($"member {other.MemberId:x} responds there");
         }
 
-        return gate.Admit(other) == Refusal.None ? null : new IOException("it has been removed, or has lost its data directory");
+        var refusal = gate.Admit(other);
+        return refusal == Refusal.None ? null : gate.NotAdmitted(refusal);
     }
 
     // Logs the start of an outage, and each new reason other than a timeout. Reasons can alternate, so those are throttled.

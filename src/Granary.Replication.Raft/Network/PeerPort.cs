@@ -25,6 +25,9 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
     private readonly List<Socket> _listeners = [];
     private readonly ConcurrentDictionary<Task, byte> _running = new();
     private readonly CancellationTokenSource _stopping = new();
+    private volatile PeerServer? _server;
+
+    internal bool IsOpen => _listeners.Count > 0;
 
     internal NamedPeerServers Named { get; } = new();
 
@@ -33,9 +36,15 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
 
     public void Dispose() => _stopping.Dispose();
 
+    /// <summary>Binds the endpoints, unless the member has done so while it waited at its first start.</summary>
     /// <exception cref="EngineFailedException">An endpoint cannot be bound.</exception>
     internal void Open()
     {
+        if (IsOpen)
+        {
+            return;
+        }
+
         foreach (var endpoint in endpoints)
         {
             var listener = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
@@ -69,7 +78,14 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
         }
     }
 
-    internal void Start(PeerServer server) => _listeners.ForEach(listener => Track(Task.Run(() => Accept(listener, server))));
+    /// <summary>Passes all further connections to a server.</summary>
+    internal void Start(PeerServer server)
+    {
+        if (Interlocked.Exchange(ref _server, server) is null)
+        {
+            _listeners.ForEach(listener => Track(Task.Run(() => Accept(listener))));
+        }
+    }
 
     private void Track(Task task)
     {
@@ -77,14 +93,14 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
         _ = task.ContinueWith(ended => _running.TryRemove(ended, out _), TaskScheduler.Default);
     }
 
-    private async Task Accept(Socket listener, PeerServer server)
+    private async Task Accept(Socket listener)
     {
         while (!_stopping.IsCancellationRequested)
         {
             try
             {
                 var socket = await listener.AcceptAsync(_stopping.Token);
-                Track(Task.Run(() => Route(socket, server)));
+                Track(Task.Run(() => Route(socket, _server!)));
             }
             catch (SocketException)
             {
@@ -138,7 +154,7 @@ public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, boo
         });
     }
 
-    private async Task ServeRelayed(PeerConnection connection, IPeerGate gate, CancellationToken handshake)
+    private async Task ServeRelayed(PeerConnection connection, IPeerAdmission gate, CancellationToken handshake)
     {
         var client = connection.Remote.Relay;
         if (gate.Check(connection.Remote) != Refusal.None || Hosting is not { } hosting || !hosting.Serves(client.StoreId))

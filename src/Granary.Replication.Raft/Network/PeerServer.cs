@@ -11,12 +11,12 @@ namespace Granary.Replication.Raft.Network;
 /// <param name="onClosed">Called when the connection of an admitted member has failed or was closed.</param>
 /// <param name="logger">Logs unexpected failures.</param>
 internal sealed partial class PeerServer(
-    IPeerGate gate, int maxRequestBytes, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle,
+    IPeerAdmission gate, int maxRequestBytes, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle,
     Action<ulong> onClosed, ILogger logger)
 {
     private readonly MessageThrottle _throttle = new(TimeProvider.System);
 
-    public IPeerGate Gate => gate;
+    public IPeerAdmission Gate => gate;
 
     /// <summary>Responds to the hello of a new connection, and then to its requests.</summary>
     public async Task Serve(PeerConnection connection, CancellationToken handshake, CancellationToken stopping)

@@ -32,6 +32,9 @@ internal sealed class StoreCatalog(RaftEngine engine)
 
     public Task NextChange => _member.View.NextChange;
 
+    /// <summary>The URLs to try for another member.</summary>
+    public IReadOnlyList<string> PeerUrlsOf(ulong host) => _member.Gate.UrlsOf(host);
+
     /// <summary>Whether another member has recently probed this one.</summary>
     public bool IsReachedBy(ulong host) => _member.IsProbedBy(host);
 

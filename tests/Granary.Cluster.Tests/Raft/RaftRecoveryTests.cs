@@ -80,15 +80,16 @@ public sealed class RaftRecoveryTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task The_data_of_a_single_server_is_not_taken_for_that_of_a_founder()
+    public async Task A_single_server_is_not_converted_with_a_list_that_lacks_it()
     {
         var group = await Found(1);
         var single = group.Servers[0];
         await Write(single, "a", "1");
         await single.Kill(Cancellation);
 
-        single.Flags.Add($"--initial-cluster={group.InitialCluster},other=http://127.0.0.1:1");
-        await AssertRefused(single, "holds the data of a single server", "etcdctl member add");
+        single.Flags.Add("--initial-cluster=other=http://127.0.0.1:1,third=http://127.0.0.1:2");
+        await AssertRefused(single, "couldn't find local name");
+        Assert.False(Directory.Exists(Path.Combine(single.DataDirectory, "raft")));
         single.Flags.RemoveAt(single.Flags.Count - 1);
         single.Flags.Add("--engine=raft");
         await single.StartAgain(Cancellation);

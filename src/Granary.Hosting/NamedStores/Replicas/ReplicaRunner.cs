@@ -122,7 +122,7 @@ internal sealed partial class ReplicaRunner : IReplicaHost
         return disk.ToStore(bytes) <= disk.SpareBytes;
     }
 
-    public IEnumerable<string> PeerUrlsOf(ulong replica) => _catalog.State.Find(_row.Find(replica)?.Host ?? 0)?.PeerUrls ?? [];
+    public IEnumerable<string> PeerUrlsOf(ulong replica) => _row.Find(replica) is { } other ? _catalog.PeerUrlsOf(other.Host) : [];
 
     public bool IsReachedBy(ulong replica) => _row.Find(replica) is { } other && _catalog.IsReachedBy(other.Host);
 
