@@ -7,6 +7,8 @@ namespace Granary.Application.Tests;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class SickInstanceTests
 {
+    private const string Relaying = "so its calls go through the silo";
+
     private ShopCluster _cluster = null!;
     private ShopLedger _ledger = null!;
 
@@ -40,7 +42,7 @@ public sealed class SickInstanceTests
         await using var cluster = await Start(ClusterEngine.Raft, ReplicaFault.CutPeerLink);
         var shop = cluster.Founders[2];
         await using var sick = await SickInstance.Make(cluster, shop, ReplicaFault.CutPeerLink);
-        await _ledger.AddToAll(sick.Healthy, Generous);
+        await AwaitLog(shop, Relaying);
         await _ledger.AddUnsaved(shop);
 
         await (doAllStop ? cluster.StopAll() : ShopCluster.Stop(shop.Server));
@@ -76,11 +78,9 @@ public sealed class SickInstanceTests
         await using var cluster = await Start(ClusterEngine.Raft, ReplicaFault.CutPeerLink);
         var shop = cluster.Founders[2];
         await using var sick = await SickInstance.Make(cluster, shop, ReplicaFault.CutPeerLink);
-        await _ledger.AddToAll(sick.Healthy, Generous);
 
         await cluster.Remove(shop.Server);
 
-        await Eventually.Holds("the instance exits", () => Task.FromResult(!shop.Server.IsRunning), Extended, Cancellation);
         Assert.Equal(74, await shop.Server.Ended("its removal", Cancellation));
         Assert.Contains("has been removed", shop.Server.Log, StringComparison.Ordinal);
         await _ledger.AddToAll(sick.Healthy, Generous);
@@ -96,7 +96,8 @@ public sealed class SickInstanceTests
         await using var cluster = await Start(ClusterEngine.Raft, ReplicaFault.FullDisk, ReplicaFault.CutPeerLink);
         var shop = cluster.Founders[2];
         await using var cut = await SickInstance.Make(cluster, shop, ReplicaFault.CutPeerLink);
-        await _ledger.AddToAll(cut.Healthy, Generous);
+        await AwaitLog(shop, Relaying);
+        await _ledger.AddUnsaved(shop);
         await Write(cut.Healthy, mebibytes: 160);
         var disk = cluster.Group.DiskOf(shop.Server);
         disk.Fill(leaving: freeMebibytes << 20);
@@ -112,30 +113,33 @@ public sealed class SickInstanceTests
 
     [Fact]
     [Needs(Need.Linux, Need.Mounts)]
-    public async Task A_member_that_is_elected_with_a_full_disk_reopens_its_replica_later()
+    public async Task A_leader_that_cannot_apply_its_log_reopens_its_replica_when_space_is_freed()
     {
         await using var cluster = await Start(ClusterEngine.Raft, ReplicaFault.FullDisk);
         var leader = await Leader();
-        var shop = cluster.Founders.First(other => other != leader);
+        await _ledger.AddUnsaved(leader);
+        var followers = cluster.Founders.FindAll(shop => shop != leader);
         await using var client = new GranaryClient(leader.Server.Address);
-        await using var full = new GranaryClient(shop.Server.Address);
-        var member = (await full.GetStatusAsync(Cancellation)).MemberId;
-        var disk = cluster.Group.DiskOf(shop.Server);
-        disk.Fill(leaving: 0);
-
-        // The failed flush makes the store reject all writes, also the first of a term.
         await client.PutAsync("unflushed", "", cancellationToken: Cancellation);
-        await Assert.ThrowsAsync<GranaryException>(() => full.Administration.DefragmentAsync(Cancellation));
-        await client.Administration.MoveLeaderAsync(member, Cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        await AwaitLog(shop, "replica stays closed until");
-        await using var sick = new SickInstance(shop, leader, () =>
-        {
-            disk.Free();
-            return default;
-        });
+        // With no space elsewhere it stays the leader. After a failed flush its store takes no record, but its log takes a compaction.
+        followers.Append(leader).ToList().ForEach(shop => cluster.Group.DiskOf(shop.Server).Fill(leaving: shop == leader ? 0 : 70 << 20));
+        var revision = 1;
+        await Eventually.Holds("a record cannot be applied", async () => !await CanCompact(++revision), Generous, Cancellation);
+        followers.ForEach(shop => cluster.Group.DiskOf(shop.Server).Free());
+
+        await AwaitLog(leader, "replica stays closed until");
+        await using var sick = SickInstance.WithFullDisk(cluster, leader);
         await sick.CheckThatAllGrainsWork(_ledger);
         await sick.Recover();
+
+        async Task<bool> CanCompact(long through)
+        {
+            await client.Administration.DefragmentAsync(Cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var compacting = client.CompactAsync(through, cancellationToken: Cancellation);
+            await compacting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return compacting.IsCompletedSuccessfully;
+        }
     }
 
     private static Task AwaitLog(ShopInstance shop, string text) => Eventually.Holds(

@@ -11,7 +11,10 @@ internal interface IRelayService : IGrainService
     /// <param name="sequence">A number that the sender uses once.</param>
     /// <param name="request">The encrypted request.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
-    /// <returns>The encrypted response; null if the request is not authentic or is a repetition, or this replica is not open.</returns>
+    /// <returns>
+    /// The encrypted response. It is null if the request is not authentic or is a repetition, or if this replica is not open. It is empty
+    /// if the store has no such member. That needs no authentication, because any silo of a cluster can already make another one exit.
+    /// </returns>
     [Alias("exchange"), ResponseTimeout("24.00:00:00")]
     Task<byte[]?> Exchange(ulong member, long sequence, byte[] request, CancellationToken cancellationToken);
 }

@@ -36,7 +36,7 @@ internal sealed class RelayClient(
         }
     }
 
-    /// <summary>Returns whether a silo relays calls to a replica that serves. If this member was removed, the application stops.</summary>
+    /// <summary>Returns whether a silo relays calls to a replica that serves.</summary>
     public async Task<bool> Probe(SiloAddress relay, bool isStopping, CancellationToken cancellationToken)
     {
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -45,13 +45,7 @@ internal sealed class RelayClient(
         var sending = Send(relay, probe, ends.Token);
         sending.Ignore();
         await ((Task)sending.WaitAsync(ends.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        var response = sending.IsCompletedSuccessfully ? await sending : NoResponse;
-        if (response.Detail == RelayServer.Removed.Detail)
-        {
-            store.Server!.Fail(response.Detail);
-        }
-
-        return response.Code == (int)StatusCode.OK;
+        return sending.IsCompletedSuccessfully && (await sending).Code == (int)StatusCode.OK;
     }
 
     /// <summary>Creates the client's transport through a silo.</summary>
@@ -69,7 +63,15 @@ internal sealed class RelayClient(
         var cipher = new RelayCipher(_secret, relay);
         var sequence = Interlocked.Increment(ref _sequence);
         var encrypted = cipher.Encrypt(RelayCipher.Direction.Request, sequence, serializer.SerializeToArray(request));
-        var response = await GetGrainService(relay).Exchange(Volatile.Read(ref _member), sequence, encrypted, cancellationToken);
+        var member = Volatile.Read(ref _member);
+        var response = await GetGrainService(relay).Exchange(member, sequence, encrypted, cancellationToken);
+        if (response is [] && member != 0)
+        {
+            // A member that is cut off has no other way to learn of it, and its silo would stay active without a store.
+            Volatile.Write(ref _member, 0);
+            store.Server!.Fail($"member {member:x} has been removed from the cluster");
+        }
+
         var plain = cipher.Decrypt(RelayCipher.Direction.Response, sequence, response);
         return plain is null ? NoResponse : serializer.Deserialize<StoreResponse>(plain)!;
     }

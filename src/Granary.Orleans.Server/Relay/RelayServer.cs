@@ -12,10 +12,6 @@ namespace Granary.Orleans.Server.Relay;
 /// <remarks>A member has full access through the peer port already, so the relay gives no program more access than it has.</remarks>
 internal sealed class RelayServer(ApplicationStore store, RelayedSilos relayed, ILocalSiloDetails silo, Serializer serializer)
 {
-    /// <summary>The response to a member that was removed after it had started to relay. It has no other way to learn of that.</summary>
-    public static readonly StoreResponse Removed =
-        StoreResponse.Failure(new Status(StatusCode.PermissionDenied, "this instance's member has been removed from the cluster"));
-
     // Reading a secret can be a query of the database.
     private static readonly TimeSpan SecretAge = TimeSpan.FromSeconds(1);
 
@@ -27,7 +23,7 @@ internal sealed class RelayServer(ApplicationStore store, RelayedSilos relayed, 
     public async Task<byte[]?> Exchange(ulong member, long sequence, byte[] request, CancellationToken cancellationToken)
     {
         using var use = store.Server?.TryUseNow();
-        if (use is not { Run: var run })
+        if (use is not { Run: { Members.Registry: { } registry } run })
         {
             return null;
         }
@@ -35,35 +31,39 @@ internal sealed class RelayServer(ApplicationStore store, RelayedSilos relayed, 
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, run.Ending);
         try
         {
-            var session = await SessionOf(member, run).WaitAsync(ends.Token);
+            if (!run.Members.LastKnown.Any(IsSender))
+            {
+                // The last known list may lack a new member.
+                return (await registry.List().WaitAsync(ends.Token)).Any(IsSender) ? null : [];
+            }
+
+            var session = await SessionOf(member, registry).WaitAsync(ends.Token);
             var plain = session?.Cipher.Decrypt(RelayCipher.Direction.Request, sequence, request);
             if (plain is null || !session!.Window.TryAdmit(sequence))
             {
                 return null;
             }
 
-            var response = IsMember(member, run)
-                ? await Serve(serializer.Deserialize<RelayRequest>(plain)!, run, ends.Token).WaitAsync(ends.Token)
-                : Removed;
+            var response = await Serve(serializer.Deserialize<RelayRequest>(plain)!, run, ends.Token).WaitAsync(ends.Token);
             return session.Cipher.Encrypt(RelayCipher.Direction.Response, sequence, serializer.SerializeToArray(response));
         }
-        catch (Exception exception) when (exception is OperationCanceledException or OrleansException or EngineUnavailableException)
+        catch (Exception exception)
+            when (exception is OperationCanceledException or OrleansException or EngineUnavailableException or EngineFailedException)
         {
             return null;
         }
+
+        bool IsSender(RegisteredMember one) => one.Id == member;
     }
 
-    private static bool IsMember(ulong id, ServerRun run) => run.Members.LastKnown.Any(member => member.Id == id);
-
-    private async Task<Session?> SessionOf(ulong member, ServerRun run)
+    private async Task<Session?> SessionOf(ulong member, IMemberRegistry registry)
     {
-        var known = _byMember.GetValueOrDefault(member);
-        if (!IsMember(member, run) || known?.Confirmed.IsWithin(SecretAge) is true)
+        if (_byMember.TryGetValue(member, out var known) && known.Confirmed.IsWithin(SecretAge))
         {
             return known;
         }
 
-        if (await run.Members.Registry!.ReadSecret(member) is not { } secret)
+        if (await registry.ReadSecret(member) is not { } secret)
         {
             return null;
         }

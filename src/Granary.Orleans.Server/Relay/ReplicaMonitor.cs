@@ -106,7 +106,7 @@ internal sealed partial class ReplicaMonitor(
         _servedProbes = failure is null ? Math.Min(_servedProbes + 1, ProbesBeforeReturn) : 0;
         var staysLocal = failure is null && (current.IsLocal || _servedProbes == ProbesBeforeReturn);
         var relay = staysLocal || !Relay.IsRegistered ? null : await FindRelay(candidates, current.Silo);
-        if (failure is not null && candidates.Exists(candidate => candidate.Silo.Equals(current.Silo)))
+        if (failure is not null && Relay.IsRegistered && candidates.Exists(candidate => candidate.Silo.Equals(current.Silo)))
         {
             // The relay may only be waiting for an election, and is then the first to serve again.
             relay ??= current.Silo;

@@ -28,18 +28,15 @@ internal sealed class SickInstance(ShopInstance shop, ShopInstance healthy, Func
                 var stall = await SlowFlushes.Begin(shop.Server, TimeSpan.FromMinutes(10), Cancellation, SlowFlushes.JournalThread);
                 return new SickInstance(shop, others[0], stall.DisposeAsync);
             default:
-                var disk = cluster.Group.DiskOf(shop.Server);
-                disk.Fill(leaving: 0);
+                cluster.Group.DiskOf(shop.Server).Fill(leaving: 0);
                 await WriteUntilLagging(others[0], shop);
-                return new SickInstance(shop, others[0], () => Done(disk.Free));
-        }
-
-        static ValueTask Done(Action action)
-        {
-            action();
-            return default;
+                return WithFullDisk(cluster, shop);
         }
     }
+
+    /// <summary>Takes over an instance whose disk has been filled.</summary>
+    public static SickInstance WithFullDisk(ShopCluster cluster, ShopInstance shop) =>
+        new(shop, cluster.Founders.First(other => other != shop), () => Done(cluster.Group.DiskOf(shop.Server).Free));
 
     /// <summary>Checks the grains' state, their reminders and every kind of subscription, through a healthy instance.</summary>
     public async Task CheckThatAllGrainsWork(ShopLedger ledger)
@@ -59,6 +56,12 @@ internal sealed class SickInstance(ShopInstance shop, ShopInstance healthy, Func
     }
 
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isRemoved, true) ? default : removeFault();
+
+    private static ValueTask Done(Action action)
+    {
+        action();
+        return default;
+    }
 
     // A replica keeps serving until it has used up its preallocated log and its write buffer.
     private static async Task WriteUntilLagging(ShopInstance healthy, ShopInstance full)

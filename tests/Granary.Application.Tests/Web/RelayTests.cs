@@ -55,7 +55,7 @@ public sealed class RelayTests : WebTest
         var outsider = new RelayCipher(RandomNumberGenerator.GetBytes(RelayCipher.SecretBytes), SiloOf(second));
         Assert.Null(await server.Exchange(member, sequence, request, Cancellation));
         Assert.Null(await server.Exchange(member, sequence + 100, request, Cancellation));
-        Assert.Null(await server.Exchange(member + 1, sequence + 101, request, Cancellation));
+        Assert.Empty((await server.Exchange(member + 1, sequence + 101, request, Cancellation))!);
         Assert.Null(await server.Exchange(member, sequence + 102, [], Cancellation));
         var forged = outsider.Encrypt(RelayCipher.Direction.Request, sequence + 103, "request"u8);
         Assert.Null(await server.Exchange(member, sequence + 103, forged, Cancellation));
