@@ -27,6 +27,7 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     private ImmutableDictionary<IStore, Func<long>> _stores = ImmutableDictionary<IStore, Func<long>>.Empty;
     private long _measuredAt = long.MinValue;
     private volatile DiskCapacity _space = DiskCapacity.Writes;
+    private volatile bool _hasSpaceForPinnedHistory = true;
 
     /// <summary>Measures the disk.</summary>
     public Func<string, long> FreeBytes { get; init; } = DiskLogFiles.FreeBytes;
@@ -68,7 +69,7 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
     /// <summary>Whether compacted history may stay for lagging watchers.</summary>
     /// <remarks>It requires twice the reserve for rewrites, so that writes continue while the history is removed.</remarks>
-    public bool HasSpaceForPinnedHistory() => CanRewrite(SpareBytes / 2);
+    public bool HasSpaceForPinnedHistory() => Capacity() == DiskCapacity.Writes && _hasSpaceForPinnedHistory;
 
     /// <summary>Whether another store may open without causing writes to be rejected. The second one raises the reserve.</summary>
     public bool HasSpaceForAnotherStore() => CanRewrite(SpareBytes - TemporaryMarginBytes, addedStores: 1);
@@ -120,6 +121,7 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
         // A collection may start or end while the disk is measured.
         var borrowedBefore = BorrowedBytes;
         var spare = SpareBytes;
+        _hasSpaceForPinnedHistory = CanRewrite(spare / 2);
         if (spare < 0)
         {
             return DiskCapacity.Compactions;
