@@ -120,12 +120,10 @@ public sealed class SickInstanceTests
         await _ledger.AddUnsaved(leader);
         var followers = cluster.Founders.FindAll(shop => shop != leader);
         await using var client = new GranaryClient(leader.Server.Address);
-        await client.PutAsync("unflushed", "", cancellationToken: Cancellation);
 
-        // With no space elsewhere it stays the leader. After a failed flush its store takes no record, but its log takes a compaction.
+        // With no space elsewhere it stays the leader. Its log still takes changes of roles, until its write buffer is full.
         followers.Append(leader).ToList().ForEach(shop => cluster.Group.DiskOf(shop.Server).Fill(leaving: shop == leader ? 0 : 70 << 20));
-        var revision = 1;
-        await Eventually.Holds("a record cannot be applied", async () => !await CanCompact(++revision), Generous, Cancellation);
+        await Eventually.Holds("a record cannot be applied", FailsToAddRole, Generous, Cancellation);
         followers.ForEach(shop => cluster.Group.DiskOf(shop.Server).Free());
 
         await AwaitLog(leader, "replica stays closed until");
@@ -133,12 +131,11 @@ public sealed class SickInstanceTests
         await sick.CheckThatAllGrainsWork(_ledger);
         await sick.Recover();
 
-        async Task<bool> CanCompact(long through)
+        async Task<bool> FailsToAddRole()
         {
-            await client.Administration.DefragmentAsync(Cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            var compacting = client.CompactAsync(through, cancellationToken: Cancellation);
-            await compacting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            return compacting.IsCompletedSuccessfully;
+            var adding = client.Administration.AddRoleAsync(RandomNumberGenerator.GetHexString(500_000), Cancellation);
+            await adding.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return adding.IsFaulted;
         }
     }
 
