@@ -50,6 +50,7 @@ internal sealed partial class SiloAdmission(
         await RequireServiceOfState(cancellationToken);
         if (table is GranaryMembershipTable)
         {
+            await RetireDiscardedMembers(cancellationToken);
             await RetirePredecessor(cancellationToken);
         }
         else
@@ -75,6 +76,22 @@ internal sealed partial class SiloAdmission(
         {
             var keys = KeyRange.Prefix(GranaryGrainStorage.PrefixOf(service));
             return (await client.RangeAsync(keys, new RangeOptions { CountOnly = true }, cancellationToken)).Count > 0;
+        }
+    }
+
+    // A forced start has removed all other members. Orleans would wait a minute and a half for their silos.
+    private async Task RetireDiscardedMembers(CancellationToken cancellationToken)
+    {
+        if (!deployment.Server!.Raft.ForcesNewCluster)
+        {
+            return;
+        }
+
+        var keys = new MembershipKeys(cluster.Value.ClusterId);
+        var read = await client.RangeAsync(keys.All, cancellationToken: cancellationToken);
+        foreach (var last in read.KeyValues.Where(keyValue => keys.MemberOf(keyValue.Key) is not null))
+        {
+            await table.Retire(SiloAddress.FromParsableString(last.Value.ToString()), silo.SiloAddress, cancellationToken);
         }
     }
 
