@@ -86,6 +86,9 @@ internal sealed record ServerOptions
     /// <summary>The host names that are accepted on HTTP without TLS, or * for any.</summary>
     public IReadOnlyList<string> HostWhitelist { get; init; } = ["*"];
 
+    /// <summary>Whether the client port is an application's default, which serves no other host names than loopback ones.</summary>
+    public bool HasPrivateClientUrl { get; init; }
+
     public IReadOnlyList<string> AdvertiseClientUrls { get; init; } = ["http://localhost:2379"];
 
     /// <summary>Where this member listens for the others; unused by a single server.</summary>

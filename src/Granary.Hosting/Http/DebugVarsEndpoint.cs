@@ -15,6 +15,9 @@ internal static class DebugVarsEndpoint
 {
     public const string Path = "/debug/vars";
 
+    /// <summary>Lets the endpoint show the command line. That of an application may have secrets under any name.</summary>
+    public static void ShowCommandLine(IServiceCollection services) => services.AddSingleton(new OwnCommandLine());
+
     public static async Task Serve(HttpContext context)
     {
         if (!await PlainText.IsGet(context))
@@ -26,7 +29,10 @@ internal static class DebugVarsEndpoint
         await using var json = new Utf8JsonWriter(context.Response.BodyWriter);
         json.WriteStartObject();
         json.WriteStartArray("cmdline");
-        WriteCommandLine(json);
+        if (context.RequestServices.GetService<OwnCommandLine>() is not null)
+        {
+            WriteCommandLine(json);
+        }
 
         json.WriteEndArray();
         json.WriteNumber("file_descriptor_limit", ProcessLimits.OpenFiles);
@@ -94,4 +100,6 @@ internal static class DebugVarsEndpoint
         json.WriteString("leadtransferee", "0");
         json.WriteEndObject();
     }
+
+    private sealed class OwnCommandLine;
 }

@@ -1,3 +1,4 @@
+using System.Net;
 using Granary.Gateway;
 using Granary.Gateway.PlainKeys;
 using Granary.Hosting.Listening;
@@ -47,11 +48,15 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
     {
         // Request.Host would decode Punycode, and throw if that is malformed.
         var host = new HostString(context.Request.Headers.Host.ToString()).Host;
-        if (context.Features.Get<ListenerFeature>() is not { IsSecure: true } && _hosts.Count > 0 && !_hosts.Contains(Any) && !_hosts.Contains(host) && !_hosts.Contains(Decoded(host)))
+        var listener = context.Features.Get<ListenerFeature>();
+
+        // Listeners for HTTP or for metrics alone have been configured.
+        var isPrivate = options.HasPrivateClientUrl && listener?.Purpose.HasFlag(ListenerPurpose.Grpc) is true;
+        if (listener is not { IsSecure: true } && !(isPrivate ? IsLoopback(host) : IsListed(host)))
         {
+            var remedy = isPrivate ? "Use localhost, or set Granary:HostWhitelist." : "Add it to --host-whitelist, or use TLS.";
             context.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
-            await PlainText.Write(
-                context, $"The host name \"{host}\" is not allowed. Add it to --host-whitelist, or use TLS.\n");
+            await PlainText.Write(context, $"The host name \"{host}\" is not allowed. {remedy}\n");
             return true;
         }
 
@@ -68,7 +73,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
 
         var origin = context.Request.Headers.Origin.ToString();
         var allowed = _readers.Contains(Any) ? Any : origin.Length > 0 && _readers.Contains(origin) ? origin : null;
-        if (allowed is not null)
+        if (allowed is not null && !(isPrivate && options.CorsOrigins is null))
         {
             var headers = context.Response.Headers;
             headers.AccessControlAllowOrigin = allowed;
@@ -97,6 +102,14 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
 
         return false;
     }
+
+    private bool IsListed(string host) =>
+        _hosts.Count == 0 || _hosts.Contains(Any) || _hosts.Contains(host) || _hosts.Contains(Decoded(host));
+
+    // Browsers resolve the names under localhost themselves, and always send a host.
+    private static bool IsLoopback(string host) => IPAddress.TryParse(host, out var address)
+        ? IPAddress.IsLoopback(address)
+        : host.Length == 0 || $".{host}".EndsWith(".localhost", StringComparison.OrdinalIgnoreCase);
 
     // The whitelist may name an international host in Unicode.
     private static string Decoded(string host)

@@ -15,6 +15,9 @@ internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnost
 
     public OuterHost? Outer { get; init; }
 
+    /// <summary>Whether the process is an application's, which shares the server's silo or has its own.</summary>
+    public bool HasApplication => ConfigureSilo is not null || Outer is not null;
+
     /// <summary>Whether the process exists only for this server, and notifies systemd of its state.</summary>
     public bool IsProgram => CanRestart && Outer is null;
 

@@ -14,7 +14,7 @@ internal sealed class MemoryReturn(IServerHeap heap, TimeProvider time) : Backgr
     // An idle server with such a small heap keeps only this much.
     private const long WorthwhileIdleBytes = 8L << 20;
 
-    // Start-up leaves less than this. A larger heap belongs to an embedding application, and would take long to compact.
+    // Start-up leaves less than this. A larger heap holds data, and would take long to compact.
     private const long MaxOfStartBytes = 128L << 20;
 
     // Below this allocation rate the server is nearly idle, so a short collection pause is harmless.

@@ -28,9 +28,17 @@ internal static class ProcessComposition
             // Notifies systemd of readiness and shutdown. The configured log format is kept.
             services.AddSystemd();
             services.AddSingleton<ISystemdNotifier, RestartingNotifier>();
+        }
 
+        if (server.IsProgram && !server.HasApplication)
+        {
             // This service forces garbage collections, a decision that an embedding application makes for itself.
             services.AddSingleton<IServerHeap, ServerHeap>().AddHostedService<MemoryReturn>();
+        }
+
+        if (!server.HasApplication)
+        {
+            DebugVarsEndpoint.ShowCommandLine(services);
         }
 
         HttpComposition.AddTo(services, options);
