@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Grpc.Core;
 
 namespace Granary.Api.Metrics;
@@ -13,6 +14,7 @@ internal sealed class RpcMethodMetrics(string service, string method, string typ
     private long _started;
     private long _received;
     private long _sent;
+    private long _firstEndedAt;
     private volatile DurationCounts? _durations;
 
     public string Service => service;
@@ -41,7 +43,17 @@ internal sealed class RpcMethodMetrics(string service, string method, string typ
     /// <summary>Starts recording the durations of its calls, unless that has already started.</summary>
     public DurationCounts Measure() => _durations ??= new DurationCounts();
 
-    public void CountDuration(TimeSpan duration) => _durations?.Add(duration);
+    public void CountDuration(TimeSpan duration)
+    {
+        _durations?.Add(duration);
+        if (Volatile.Read(ref _firstEndedAt) == 0)
+        {
+            Volatile.Write(ref _firstEndedAt, Stopwatch.GetTimestamp());
+        }
+    }
+
+    /// <summary>Whether a call that has just been counted had started before any other ended.</summary>
+    public bool IsAmongFirstCalls(TimeSpan duration) => Stopwatch.GetElapsedTime(Volatile.Read(ref _firstEndedAt)) <= duration;
 
     public void CountStarted() => Interlocked.Increment(ref _started);
 

@@ -17,6 +17,12 @@ internal sealed partial class SlowRequests(ApiOptions options, ILogger<SlowReque
             return;
         }
 
+        // The runtime compiles a method's code during its first calls, which an embedding application makes in every start.
+        if (call.TrustedCaller is not null && method.IsAmongFirstCalls(duration))
+        {
+            return;
+        }
+
         var threshold = method.Method == "Range" ? _lowerThreshold : options.WarningUnaryRequestDuration;
         if (duration > threshold && _throttle.TryPass(out var suppressed))
         {
