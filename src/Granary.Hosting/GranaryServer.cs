@@ -36,7 +36,14 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         _context = new ServerContext(options, diagnostics, configureSilo, canRestart) { Outer = outer };
         _network = _resources.Add(new PeerNetwork(_context));
         _store = new StoreHost(_context, _network, EngineModules.For(_context, _network));
-        _resources.Add(new MemoryExhaustion(() => _outOfMemory.TrySetResult(MemoryExhaustion.Reason)));
+
+        // An outer application watches the memory itself, because its silo must stop before this server does.
+        if (outer is null)
+        {
+            var reason = MemoryExhaustion.Reason;
+            _resources.Add(new MemoryExhaustion(() => _outOfMemory.TrySetResult(reason), hasApplication: configureSilo is not null));
+        }
+
         _resources.DeferAsync(CloseStore);
     }
 
@@ -131,11 +138,23 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         await _network.Reserve(cancellationToken);
 
         // The two take about as long and use different parts of the machine.
-        var opening = Task.Run(() => _store.Open(cancellationToken), cancellationToken);
-        var preparing = Task.Run(() => ProcessComposition.CreateBuilder(_context, _network, _store), cancellationToken);
-        await opening;
-        var builder = await preparing;
-        _app = await BuildApplication(builder, cancellationToken);
+        var refused = _resources.Add(CancellationTokenSource.CreateLinkedTokenSource(cancellationToken));
+        var opening = Task.Run(() => _store.Open(refused.Token), cancellationToken);
+        var preparing = Task.Run(() => new ProcessDraft(_context, _network, _store), cancellationToken);
+
+        // Opening may wait for a quorum, which never forms if the other members have refused the same settings.
+        await ((Task)preparing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (preparing.IsFaulted)
+        {
+            await refused.CancelAsync();
+            await opening.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        else
+        {
+            await opening;
+        }
+
+        _app = await BuildApplication(await preparing, cancellationToken);
 
         _serviceFailure = new ServiceFailure(() => Services.GetServices<IHostedService>().Concat(_store.HostedServices));
         Failed = WhenFailed(_serviceFailure);
@@ -143,15 +162,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         StartupLog.Ready(_context.Diagnostics.Logger, _context.Options, _store.Storage!, Services);
     }
 
-    private async Task<WebApplication> BuildApplication(WebApplicationBuilder builder, CancellationToken cancellationToken)
+    private async Task<WebApplication> BuildApplication(ProcessDraft draft, CancellationToken cancellationToken)
     {
-        SecurityComposition.AddTo(builder.Services, _context.Options, _context.Diagnostics.Loggers);
-        await _store.OfferTo(builder.Services, cancellationToken);
-        ObservedMembershipTable.AddTo(builder.Services);
-
-        // Last, so that the application's services find everything running when they start.
-        var checks = _context.ConfigureSilo is { } configureSilo ? ApplicationComposition.AddTo(builder, configureSilo) : null;
-        var app = builder.Build();
+        var checks = draft.Checks;
+        var app = await draft.Build(cancellationToken);
         _resources.DeferAsync(app.DisposeAsync);
         _context.ValidateApplication = options => checks?.Validate(app.Services, options, _network);
         _context.ValidateApplication(_context.Options);

@@ -23,8 +23,7 @@ internal static class ServerProcess
     /// <exception cref="ServerFailedException">The server cannot write or is out of memory, or its silo or a service failed.</exception>
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
     {
-        // An embedding application gets the same time to stop its services as after any other failure.
-        using var outOfMemory = new OutOfMemoryExit(options.LogFormat, configureSilo is null ? TimeSpan.Zero : ExitTimeout);
+        using var outOfMemory = new OutOfMemoryExit(options.LogFormat, hasApplication: configureSilo is not null);
         if (options.Raft.IsWitness)
         {
             await Witness.Run(options, cancellationToken);
@@ -35,6 +34,7 @@ internal static class ServerProcess
 
         async Task<bool> Supervise(GranaryServer server)
         {
+            outOfMemory.ExitTimeout = ExitTimeoutFor(server.ShutdownTimeout);
             var needsRestart = await ServeUntilStop(server, options, cancellationToken);
             return needsRestart && !cancellationToken.IsCancellationRequested;
         }

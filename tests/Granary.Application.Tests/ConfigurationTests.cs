@@ -23,11 +23,25 @@ public sealed class ConfigurationTests : EmbeddedTest
     [InlineData("UseGranaryClustering")]
     [InlineData("UseLocalhostClustering")]
     [InlineData("ConfigureEndpoints")]
-    public async Task A_member_refuses_a_call_that_would_separate_it_from_the_others(string call)
+    public async Task A_member_refuses_a_call_that_would_separate_it_from_the_others_before_it_has_a_quorum(string call)
     {
-        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => Start(NewMembers(1)[0], Leftovers[call]));
+        var starting = Start(NewMembers(3)[0], Leftovers[call]).WaitAsync(Generous, Cancellation);
 
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => starting);
         Assert.StartsWith($"remove {call}()", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("audit-log", "/missing/audit.log")]
+    [InlineData("auth-token", "jwt,priv-key=/missing/key.pem,sign-method=ES256")]
+    public async Task A_member_refuses_an_unusable_file_before_it_has_a_quorum(string flag, string value)
+    {
+        var member = NewMembers(3)[0];
+        member[flag] = value;
+
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => Start(member).WaitAsync(Generous, Cancellation));
+
+        Assert.Contains("/missing/", refusal.Message, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -63,6 +63,7 @@ internal sealed class ShopEndpoint(string url, TimeSpan drain, IGrainFactory gra
         "attach" => await cart.Attach(),
         "remind" => await cart.Remind(),
         "describe" => await cart.Describe(),
+        "exhaust" => await MemoryHog.Run(way: cart.GetPrimaryKeyString()),
         _ => throw new ArgumentException($"There is no action '{action}'."),
     };
 }

@@ -3,6 +3,9 @@ using Granary.Hosting.Engines;
 using Granary.Hosting.InProcess;
 using Granary.Hosting.Startup;
 using Granary.Settings;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Providers;
@@ -43,6 +46,22 @@ internal sealed class ApplicationChecks(List<ServiceDescriptor> added)
         if (options.IsCluster && network.AdvertisedPort is { } peerPort && endpoints.SiloPort != peerPort && endpoints.SiloPort != openPort)
         {
             throw new SettingsException($"{RemoveEndpoints}: the silo of a member uses the address of --initial-advertise-peer-urls");
+        }
+    }
+
+    /// <summary>Runs <see cref="Validate"/> before the container exists, and creates none of the application's services for that.</summary>
+    public void ValidateEarly(WebApplicationBuilder builder, ServerOptions options, PeerNetwork network)
+    {
+        var ofOptions = builder.Services.Where(static service => service.ServiceType.Namespace == typeof(IOptions<>).Namespace);
+        using var services = new ServiceCollection().Add(ofOptions).AddSingleton<IConfiguration>(builder.Configuration)
+            .AddSingleton(typeof(ILogger<>), typeof(NullLogger<>)).BuildServiceProvider();
+        try
+        {
+            Validate(services, options, network);
+        }
+        catch (InvalidOperationException)
+        {
+            // The options depend on another service, so only the container can check them.
         }
     }
 

@@ -16,22 +16,27 @@ internal sealed class OutOfMemoryExit : IDisposable
     private volatile bool _isDisposed;
 
     /// <param name="format">The format of the log.</param>
-    /// <param name="delay">How long the process has after the message to stop by itself.</param>
-    public OutOfMemoryExit(LogFormat format, TimeSpan delay)
+    /// <param name="hasApplication">Whether an embedding application gets time to stop, as after any other failure.</param>
+    public OutOfMemoryExit(LogFormat format, bool hasApplication)
     {
         var line = Encoding.UTF8.GetBytes(ProcessLimits.FatalLine($"exiting: {MemoryExhaustion.Reason}", format == LogFormat.Json));
-        _thread = new Thread(() => Run(line, delay)) { IsBackground = true, Name = "Out of memory" };
+        _thread = new Thread(() => Run(line, hasApplication)) { IsBackground = true, Name = "Out of memory" };
         _thread.Start();
-        _exhaustion = new MemoryExhaustion(() =>
+        _exhaustion = new MemoryExhaustion(Report, hasApplication: hasApplication);
+
+        void Report()
         {
             _changed.Set();
-            if (delay == TimeSpan.Zero)
+            if (!hasApplication)
             {
                 // The exception must not propagate: if nothing catches it, the runtime aborts before the other thread has run.
                 _thread.Join();
             }
-        });
+        }
     }
+
+    /// <summary>How long an application has after the message to stop by itself.</summary>
+    public TimeSpan ExitTimeout { get; set; } = ServerProcess.ExitTimeout;
 
     public void Dispose()
     {
@@ -42,7 +47,7 @@ internal sealed class OutOfMemoryExit : IDisposable
         _changed.Dispose();
     }
 
-    private void Run(byte[] line, TimeSpan delay)
+    private void Run(byte[] line, bool hasApplication)
     {
         _changed.WaitOne();
         if (_isDisposed)
@@ -51,7 +56,7 @@ internal sealed class OutOfMemoryExit : IDisposable
         }
 
         SystemConsole.WriteError(line);
-        if (!_changed.WaitOne(delay))
+        if (!_changed.WaitOne(hasApplication ? ExitTimeout : TimeSpan.Zero))
         {
             SystemProcess.ExitImmediately(ServerFailedException.ExitCode);
         }

@@ -10,7 +10,6 @@ using Orleans.Configuration;
 namespace Granary.Hosting.Startup;
 
 /// <summary>Registers the audit log, the identity providers and the certificates of the client ports.</summary>
-/// <remarks>The data directory must be open, because it keeps the self-signed certificates.</remarks>
 internal static class SecurityComposition
 {
     /// <exception cref="SettingsException">A file cannot be used.</exception>
@@ -27,7 +26,20 @@ internal static class SecurityComposition
             services.AddSingleton<IIdentityProviders>(issuers).AddHostedService(_ => issuers);
         }
 
-        AddTls(services, options, loggers);
+        if (options.Tls.HasCertificate)
+        {
+            AddTls(services, options, loggers);
+        }
+    }
+
+    /// <summary>Adds what may need a self-signed certificate. The data directory must be open, because it keeps those.</summary>
+    public static void AddStoredCertificates(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)
+    {
+        if (!options.Tls.HasCertificate)
+        {
+            AddTls(services, options, loggers);
+        }
+
         if (SiloTls.Load(options.ListenOrleansUrl, options, loggers) is { } gateway)
         {
             services.Configure<SiloConnectionOptions>(new SiloTls(gateway, peers: null).SecureGateway);

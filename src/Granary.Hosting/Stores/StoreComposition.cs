@@ -18,7 +18,6 @@ namespace Granary.Hosting.Stores;
 internal static class StoreComposition
 {
     /// <summary>Hosted services start in this order.</summary>
-    /// <exception cref="SettingsException">The keys for tokens cannot be used.</exception>
     public static void AddTo(IServiceCollection services, ServerContext server, EngineModule engine, ServerStorage storage)
     {
         var options = server.Options;
@@ -28,11 +27,11 @@ internal static class StoreComposition
         engine.AddStoreServices(services);
         services.AddGranaryApi(ApiSettings.Of(options));
         services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();
-        AddTokens(services, options, server.Diagnostics.Loggers);
         BackupService.AddTo(services, options, server.Diagnostics.Loggers);
     }
 
-    private static void AddTokens(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)
+    /// <exception cref="SettingsException">The keys for tokens cannot be used.</exception>
+    public static void AddTokens(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)
     {
         var simple = new SimpleTokens(options.AuthTokenTtl, TimeProvider.System);
         ITokens tokens = options.Jwt is { } jwt

@@ -56,6 +56,7 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
     /// <exception cref="EngineFailedException">The engine cannot start.</exception>
     public async Task Open(CancellationToken cancellationToken)
     {
+        StoreComposition.AddTokens(Registrations, server.Options, server.Diagnostics.Loggers);
         try
         {
             Storage = await engine.OpenStorage(_resources, cancellationToken);
