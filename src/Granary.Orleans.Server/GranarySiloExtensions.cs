@@ -53,7 +53,9 @@ public static class GranarySiloExtensions
         AddProviders(silo);
         SiloEndpoints.AddTo(services);
         SiloAdmission.AddTo(services);
+        ServiceIdCheck.AddTo(services);
         SiloExit.AddTo(services);
+        InterruptedStart.AddTo(services);
         UnstoppedSilo.AddTo(services);
         SuccessorConnections.AddTo(services);
         GrainSeparation.KeepApplication(silo);

@@ -2,7 +2,6 @@ using System.Net;
 using System.Reflection;
 using Granary.Aspire;
 using Granary.Client;
-using Granary.Hosting.Membership;
 using Granary.Hosting.Startup;
 using Granary.Settings;
 using Microsoft.Extensions.Configuration;
@@ -11,12 +10,15 @@ using Microsoft.Extensions.Options;
 namespace Granary.Orleans.Server.Deployments;
 
 /// <summary>Where the application's store is, according to its configuration and its kind of host.</summary>
-internal sealed class Deployment
+internal sealed class Deployment : IDisposable
 {
     private const string ConnectionName = "granary";
     private const string AnyPort = "http://127.0.0.1:0";
 
     private static readonly string[] Wildcards = ["//0.0.0.0", "//[::]", "//:"];
+
+    // They start the host to read its OpenAPI document, usually in a build.
+    private static readonly string[] Tools = ["Microsoft.Extensions.ApiDescription.Tool", "Swashbuckle.AspNetCore.Cli", "NSwag.Commands"];
 
     /// <exception cref="OrleansConfigurationException">A setting is wrong. The message names it.</exception>
     public Deployment(IServiceProvider services, IServiceCollection registrations, ServiceDescriptor ownClient)
@@ -24,18 +26,25 @@ internal sealed class Deployment
         var configuration = services.GetRequiredService<IConfiguration>();
         var environment = services.GetRequiredService<IHostEnvironment>();
         IsTestCluster = IsFrom("Orleans.TestingHost", registrations);
-        IsTest = IsTestCluster || IsFrom("Microsoft.AspNetCore.TestHost", registrations) || IsInWebApplicationFactory(environment);
+        IsTool = Tools.Any(tool => IsFrom(tool, registrations));
+        IsTest = IsTestCluster || IsTool || IsFrom("Microsoft.AspNetCore.TestHost", registrations) || IsInWebApplicationFactory(environment);
         var ownsClient = registrations.Effective<IGranaryClient>() == ownClient;
+        if (IsTool && ownsClient)
+        {
+            // Any setting may lead to real data: a directory, the members, a connection string.
+            Server = Configure([], environment.ContentRootPath);
+            return;
+        }
+
         Remote = ownsClient ? ReadRemote(services.GetRequiredService<IOptions<GranaryClientOptions>>().Value, configuration) : null;
         var isEmbedded = ownsClient && Remote is null;
         IgnoredSettings = [.. isEmbedded ? SettingsSection.ServerVariables(configuration) : SettingsSection.Keys(configuration)];
         if (isEmbedded)
         {
-            var root = environment.ContentRootPath;
-            var flags = SettingsSection.Read(configuration, root);
+            var flags = SettingsSection.Read(configuration, environment.ContentRootPath);
             IsUnconfigured = flags.Count == 0;
-            DefaultDirectory = flags.ContainsKey("data-dir") ? null : Path.Combine(root, ".granary");
-            Server = SettingsSection.Parse(WithDefaults(flags));
+            HasEngineSetting = flags.ContainsKey("engine");
+            Server = Configure(flags, environment.ContentRootPath);
         }
     }
 
@@ -45,15 +54,27 @@ internal sealed class Deployment
     /// <summary>Null with a server in this process, or with a client that the application has created.</summary>
     public GranaryClientOptions? Remote { get; }
 
-    /// <summary>The parent of the data directory, unless that is configured.</summary>
-    public string? DefaultDirectory { get; }
+    /// <summary>The parent of the data directory; null if that is configured, or if there is none.</summary>
+    public DefaultDirectory? DefaultDirectory { get; private set; }
+
+    /// <summary>If the data directory is new: the default directories that have the data of other settings.</summary>
+    public string[] HiddenStores { get; private set; } = [];
+
+    /// <summary>The usual client port, if the server has no configured one and this was free.</summary>
+    public PortReservation? ClientPort { get; private set; }
 
     /// <summary>The names of the settings that are meant for another kind of deployment.</summary>
-    public string[] IgnoredSettings { get; }
+    public string[] IgnoredSettings { get; } = [];
 
     public bool IsUnconfigured { get; }
 
+    public bool HasEngineSetting { get; }
+
+    /// <summary>Whether a test or a tool runs the host.</summary>
     public bool IsTest { get; }
+
+    /// <summary>Whether a tool runs the host only to inspect it.</summary>
+    public bool IsTool { get; }
 
     /// <summary>Whether the silos of this process are one cluster, which needs one store.</summary>
     public bool IsTestCluster { get; }
@@ -64,6 +85,8 @@ internal sealed class Deployment
 
     public static OrleansConfigurationException WrongConnection(Exception cause) =>
         new($"ConnectionStrings:{ConnectionName} cannot be used: {cause.Message}", cause);
+
+    public void Dispose() => ClientPort?.Dispose();
 
     private static bool IsLoopback(IPEndPoint endpoint) => IPAddress.IsLoopback(endpoint.Address);
 
@@ -95,7 +118,7 @@ internal sealed class Deployment
         return options.Endpoints.Count > 0 ? options : null;
     }
 
-    private Dictionary<string, string> WithDefaults(Dictionary<string, string> flags)
+    private ServerOptions Configure(Dictionary<string, string> flags, string contentRoot)
     {
         flags.TryAdd("auto-compaction-mode", "adaptive");
 
@@ -106,17 +129,18 @@ internal sealed class Deployment
             flags = flags.Where(static flag => !flag.Key.StartsWith("backup-", StringComparison.Ordinal)).ToDictionary();
         }
 
-        var isInMemory = "memory".Equals(flags.GetValueOrDefault("engine"), StringComparison.OrdinalIgnoreCase);
-        if (DefaultDirectory is not null && !isInMemory)
+        var isInMemory = Has(flags, "engine", "memory");
+        if (!isInMemory)
         {
-            flags["data-dir"] = Path.Combine(DefaultDirectory, flags.GetValueOrDefault("name", "default"));
+            ChooseDirectory(flags, new DefaultDirectory(contentRoot));
         }
 
         // The application itself needs no port, so another program on the usual one must not keep it from starting.
-        if (!flags.ContainsKey("listen-client-urls") && !flags.ContainsKey("advertise-client-urls")
-            && (IsTest || isInMemory || PeerEndpoint.WhyNotFree(ListenUrl.Default.EndPoint!) is not null))
+        var hasClientUrl = flags.ContainsKey("listen-client-urls") || flags.ContainsKey("advertise-client-urls");
+        if (!hasClientUrl)
         {
-            flags["listen-client-urls"] = AnyPort;
+            ClientPort = IsTest || isInMemory ? null : PortReservation.TryTake(ListenUrl.Default.EndPoint!.Port);
+            flags["listen-client-urls"] = ClientPort is null ? AnyPort : ListenUrl.Default.Text;
         }
 
         // Others cannot connect to a wildcard, so the server asks for the advertised URL.
@@ -125,6 +149,35 @@ internal sealed class Deployment
             flags.TryAdd("advertise-client-urls", urls);
         }
 
-        return flags;
+        try
+        {
+            return SettingsSection.Parse(flags) with { HasPrivateClientUrl = !hasClientUrl && !flags.ContainsKey("host-whitelist") };
+        }
+        catch (OrleansConfigurationException)
+        {
+            Dispose();
+            throw;
+        }
     }
+
+    private void ChooseDirectory(Dictionary<string, string> flags, DefaultDirectory defaults)
+    {
+        var isJoining = Has(flags, "initial-cluster-state", "existing") || Has(flags, "read-replica", "true");
+        if (!flags.TryGetValue("data-dir", out var directory))
+        {
+            DefaultDirectory = defaults;
+            var mayKeepUnnamed = !isJoining && !IsTest && !Has(flags, "engine", "postgres");
+            directory = flags["data-dir"] = defaults.Choose(flags.GetValueOrDefault("name"), mayKeepUnnamed);
+        }
+
+        if (!isJoining && !DefaultDirectory.HasStore(directory))
+        {
+            // The members of one cluster may share a content root.
+            var members = flags.GetValueOrDefault("initial-cluster", "").Split(',').Select(static member => member.Split('=')[0].Trim());
+            HiddenStores = [.. defaults.Stores().Except(members.Select(name => defaults.Choose(name, mayKeepUnnamed: false)))];
+        }
+    }
+
+    private static bool Has(Dictionary<string, string> flags, string name, string value) =>
+        value.Equals(flags.GetValueOrDefault(name), StringComparison.OrdinalIgnoreCase);
 }

@@ -59,12 +59,24 @@ internal static partial class SettingsSection
         }
         catch (SettingsException exception)
         {
-            throw Explain(exception);
+            throw new OrleansConfigurationException($"Granary cannot start: {WithKeys(exception.Message)}");
         }
     }
 
-    public static OrleansConfigurationException Explain(Exception failure) => new($"Granary cannot start: {WithKeys(failure.Message)}");
+    /// <summary>Returns a server's error with the names of its settings.</summary>
+    public static string Describe(string error, ServerOptions server)
+    {
+        const string Key = $"{Name}:DataDir";
+        var text = WithKeys(error);
+        var directory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(server.EffectiveDataDirectory));
+        var isAboutDirectory = text.Contains(directory, StringComparison.Ordinal)
+            || text.Contains("data directory", StringComparison.Ordinal);
+        return isAboutDirectory && !text.Contains(Key, StringComparison.Ordinal)
+            ? $"{text.TrimEnd('.')}. {Key} sets the data directory, and each instance needs its own."
+            : text;
+    }
 
+    // A quoted command matches as a whole, and so keeps its flags.
     public static string WithKeys(string message) =>
         FlagName().Replace(message, static match => ByKey.TryGetValue(Bare(match.Value), out var flag) ? KeyOf(flag) : match.Value);
 
@@ -83,9 +95,17 @@ internal static partial class SettingsSection
 
     private static string Convert(string value, Flag flag, string contentRoot)
     {
-        if ((flag.Name == "data-dir" || flag.Name.EndsWith("-file", StringComparison.Ordinal)) && !value.StartsWith('~'))
+        if (IsPath(value, flag) && !value.StartsWith('~'))
         {
             return Path.Combine(contentRoot, value);
+        }
+
+        if (flag.Name is "auth-token" or "oidc-issuer")
+        {
+            // Earlier releases have looked only in the working directory.
+            return InnerFile().Replace(value, file => Path.Combine(contentRoot, file.Value) is var path && File.Exists(path)
+                ? path
+                : file.Value);
         }
 
         var takesTime = flag.IsDuration || flag.Name == "auto-compaction-retention";
@@ -93,6 +113,14 @@ internal static partial class SettingsSection
             ? FormattableString.Invariant($"{(long)time.TotalMilliseconds}ms")
             : value;
     }
+
+    private static bool IsPath(string value, Flag flag) => flag.Name switch
+    {
+        "data-dir" => true,
+        "backup-url" => !value.Split('/', Path.DirectorySeparatorChar)[0].Contains(':'),
+        "audit-log" => value != "stderr",
+        _ => flag.Name.EndsWith("-file", StringComparison.Ordinal),
+    };
 
     private static OrleansConfigurationException Unknown(IConfigurationSection setting)
     {
@@ -102,6 +130,9 @@ internal static partial class SettingsSection
         return new OrleansConfigurationException($"{setting.Path} is not a setting. {remedy}");
     }
 
-    [GeneratedRegex("--[a-z][a-z0-9-]*|^[a-z]+-[a-z-]+(?=:)")]
+    [GeneratedRegex("`[a-z]+ [^`]*`|--[a-z][a-z0-9-]*|^[a-z]+-[a-z-]+(?=:)")]
     private static partial Regex FlagName();
+
+    [GeneratedRegex(@"(?<=(-file|pub-key|priv-key)=)[^,;\s]+")]
+    private static partial Regex InnerFile();
 }

@@ -1,7 +1,6 @@
 using Granary.Client;
 using Granary.Orleans.Clustering;
 using Granary.Orleans.Server.Deployments;
-using Granary.Orleans.Storage;
 using Granary.Platform;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -13,8 +12,6 @@ internal sealed partial class SiloAdmission(
     Deployment deployment, IGranaryClient client, IOptions<ClusterOptions> cluster, ILocalSiloDetails silo, ILogger<SiloAdmission> logger,
     IMembershipTable table) : ILifecycleParticipant<ISiloLifecycle>
 {
-    private const string ServiceIdOfGranaryHost = "granary";
-
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
 
     public static void AddTo(IServiceCollection services) => services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloAdmission>();
@@ -47,7 +44,6 @@ internal sealed partial class SiloAdmission(
 
     private async Task<bool> Prepare(CancellationToken cancellationToken)
     {
-        await RequireServiceOfState(cancellationToken);
         if (table is GranaryMembershipTable)
         {
             await RetireDiscardedMembers(cancellationToken);
@@ -59,24 +55,6 @@ internal sealed partial class SiloAdmission(
         }
 
         return true;
-    }
-
-    // Otherwise every grain of an application that has moved from GranaryHost would silently start empty.
-    private async Task RequireServiceOfState(CancellationToken cancellationToken)
-    {
-        var own = cluster.Value.ServiceId;
-        if (own == ClusterOptions.DefaultServiceId && await HasState(ServiceIdOfGranaryHost) && !await HasState(own))
-        {
-            throw new OrleansConfigurationException(
-                $"The store has the grain state of GranaryHost. Set Orleans:ServiceId to \"{ServiceIdOfGranaryHost}\" to keep using it, " +
-                $"or to another name than \"{own}\" to start without it.");
-        }
-
-        async Task<bool> HasState(string service)
-        {
-            var keys = KeyRange.Prefix(GranaryGrainStorage.PrefixOf(service));
-            return (await client.RangeAsync(keys, new RangeOptions { CountOnly = true }, cancellationToken)).Count > 0;
-        }
     }
 
     // A forced start has removed all other members. Orleans would wait a minute and a half for their silos.

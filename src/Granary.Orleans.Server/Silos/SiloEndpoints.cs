@@ -1,6 +1,6 @@
 using System.Net;
-using System.Net.Sockets;
 using Granary.Orleans.Server.Deployments;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 
@@ -8,17 +8,29 @@ namespace Granary.Orleans.Server.Silos;
 
 /// <summary>Keeps the silo on loopback if its store is, and on ports that are free. The application's own settings replace these.</summary>
 /// <remarks>Orleans shares a port that is in use without an error, and the two silos then receive each other's connections.</remarks>
-internal sealed class SiloEndpoints(Deployment deployment)
-    : IConfigureOptions<EndpointOptions>, ILifecycleParticipant<ISiloLifecycle>, IDisposable
+internal sealed class SiloEndpoints(Deployment deployment, IServiceProvider services)
+    : IConfigureOptions<EndpointOptions>, IPostConfigureOptions<EndpointOptions>, ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
-    // They keep the system from assigning the ports again, until Orleans listens.
-    private readonly List<Socket> _reservations = [];
-    private (int Silo, int Gateway)? _ports;
+    // Each keeps other processes from its port, until Orleans listens there. For the gateway, that is at the end of the start.
+    private readonly List<PortReservation> _reservations = [];
+
+    // False if the application has replaced Orleans' listeners.
+    private bool _canHandOver;
 
     public static void AddTo(IServiceCollection services)
     {
         services.AddSingleton<SiloEndpoints>().AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(Resolve);
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<EndpointOptions>>(Resolve));
+        services.AddSingleton<IPostConfigureOptions<EndpointOptions>>(Resolve);
+        for (var i = 0; i < services.Count; i++)
+        {
+            if (services[i] is { IsKeyedService: true, KeyedImplementationFactory: { } create } listeners
+                && listeners.ServiceType == typeof(IConnectionListenerFactory))
+            {
+                services[i] = ServiceDescriptor.KeyedSingleton(
+                    listeners.ServiceKey, (provider, key) => Resolve(provider).Wrap((IConnectionListenerFactory)create(provider, key)));
+            }
+        }
 
         static SiloEndpoints Resolve(IServiceProvider provider) => provider.GetRequiredService<SiloEndpoints>();
     }
@@ -27,40 +39,63 @@ internal sealed class SiloEndpoints(Deployment deployment)
     {
         if (deployment.IsOnLoopback || deployment.IsTest)
         {
-            _ports ??= (Reserve(options.SiloPort), Reserve(options.GatewayPort));
-            options.AdvertisedIPAddress = IPAddress.Loopback;
-            options.SiloPort = _ports.Value.Silo;
-            options.GatewayPort = _ports.Value.Gateway;
+            UseReservedPorts(options);
+        }
+    }
+
+    // The configured ports are those of the application, which may be running.
+    public void PostConfigure(string? name, EndpointOptions options)
+    {
+        if (deployment.IsTool)
+        {
+            UseReservedPorts(options);
+            options.SiloListeningEndpoint = null;
+            options.GatewayListeningEndpoint = null;
         }
     }
 
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(nameof(SiloEndpoints), ServiceLifecycleStage.First, _ =>
     {
-        Dispose();
+        var options = services.GetRequiredService<IOptions<EndpointOptions>>().Value;
+        int[] used = [options.SiloListeningEndpoint?.Port ?? options.SiloPort, options.GatewayListeningEndpoint?.Port ?? options.GatewayPort];
+        foreach (var unused in _reservations.Where(reservation => !_canHandOver || !used.Contains(reservation.Port)))
+        {
+            unused.Dispose();
+        }
+
         return Task.CompletedTask;
     });
 
-    public void Dispose() => _reservations.ForEach(static socket => socket.Dispose());
+    public void Dispose() => _reservations.ForEach(static reservation => reservation.Dispose());
 
     // An Orleans client on a developer's machine expects the usual gateway port.
-    private int Reserve(int usual)
+    private void UseReservedPorts(EndpointOptions options)
     {
-        try
+        if (_reservations.Count == 0)
         {
-            return Listen(deployment is { IsTest: false, Server: { IsCluster: false, HasDataDirectory: true } } ? usual : 0);
+            var prefersUsual = deployment is { IsTest: false, Server: { IsCluster: false, HasDataDirectory: true } };
+            _reservations.Add(PortReservation.Take(prefersUsual ? options.SiloPort : 0));
+            _reservations.Add(PortReservation.Take(prefersUsual ? options.GatewayPort : 0));
         }
-        catch (SocketException)
-        {
-            return Listen(port: 0);
-        }
+
+        options.AdvertisedIPAddress = IPAddress.Loopback;
+        options.SiloPort = _reservations[0].Port;
+        options.GatewayPort = _reservations[1].Port;
     }
 
-    private int Listen(int port)
+    private IConnectionListenerFactory Wrap(IConnectionListenerFactory orleans)
     {
-        var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        _reservations.Add(socket);
-        socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
-        socket.Listen();
-        return ((IPEndPoint)socket.LocalEndPoint!).Port;
+        _canHandOver = true;
+        return new Handover(orleans, _reservations);
+    }
+
+    private sealed class Handover(IConnectionListenerFactory orleans, List<PortReservation> reservations) : IConnectionListenerFactory
+    {
+        public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
+        {
+            using var reservation = reservations.Find(one => one.Port == (endpoint as IPEndPoint)?.Port);
+            reservation?.AdmitSuccessor();
+            return await orleans.BindAsync(endpoint, cancellationToken);
+        }
     }
 }

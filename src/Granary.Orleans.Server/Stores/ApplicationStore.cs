@@ -18,8 +18,10 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
     private readonly ILoggerFactory _loggers;
     private readonly ILogger _logger;
     private readonly string _clusterId;
+    private readonly TimeSpan _shutdownTimeout;
     private readonly Lazy<SupervisedServer> _server;
     private Task _watching = Task.CompletedTask;
+    private StoreMemory? _memory;
     private bool _isDisposed;
 
     public ApplicationStore(IServiceProvider services, Deployment deployment, IOptions<ClusterOptions> cluster, ILoggerFactory loggers)
@@ -29,6 +31,7 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
         _loggers = loggers;
         _logger = loggers.CreateLogger("Granary");
         _clusterId = cluster.Value.ClusterId;
+        _shutdownTimeout = services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
         _server = new(() => deployment.IsTestCluster ? TestClusterServers.Acquire(_clusterId, StartServer) : StartServer());
     }
 
@@ -71,11 +74,7 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
 
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
-        if (_deployment.IgnoredSettings is [_, ..] ignored)
-        {
-            LogIgnored(_logger, ignored, Server is null ? "it connects to another store" : "its store reads only the section Granary");
-        }
-
+        DeploymentWarnings.BeforeStart(_deployment, _logger);
         if (Server is not { } server)
         {
             return;
@@ -86,18 +85,20 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
         {
             var failure = await server.Ended;
             throw failure is SettingsException or ServerFailedException
-                ? SettingsSection.Explain(failure)
-                : new InvalidOperationException($"Granary cannot start: {failure?.Message}", failure);
+                ? new OrleansConfigurationException($"Granary cannot start: {Describe(failure)}")
+                : new InvalidOperationException($"Granary cannot start: {Describe(failure)}", failure);
         }
 
         if (!_deployment.IsTestCluster)
         {
             var lifetime = _services.GetRequiredService<IHostApplicationLifetime>();
             lifetime.ApplicationStopping.Register(server.BeginDrain);
-            _watching = StopApplicationOnFailure(server, lifetime);
+            _memory = new StoreMemory(server, canRestart: _deployment.Server!.HasDataDirectory, _shutdownTimeout);
+            _watching = StopApplicationOnFailure(_memory.Watch(), lifetime);
         }
 
-        await DescribeDefaultDirectory(cancellationToken);
+        await (_deployment.DefaultDirectory?.HideFromGit(cancellationToken) ?? Task.CompletedTask);
+        DeploymentWarnings.AfterStart(_deployment, _services.GetRequiredService<IHostEnvironment>(), _logger);
     }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -115,7 +116,7 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
     {
         if (_server.IsValueCreated && !_deployment.IsTestCluster)
         {
-            await _server.Value.DisposeAsync();
+            await (_memory?.StopServer() ?? _server.Value.DisposeAsync().AsTask());
             await _watching;
         }
         else if (_server.IsValueCreated && !Interlocked.Exchange(ref _isDisposed, true))
@@ -127,19 +128,8 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
     [LoggerMessage(20, LogLevel.Critical, "Stopping the application, because its store has failed: {Reason}")]
     private static partial void LogFailed(ILogger logger, string reason);
 
-    [LoggerMessage(
-        21,
-        LogLevel.Warning,
-        "Granary has no configuration, so this instance is a cluster of its own, with its data in {Directory}. " +
-        "In a deployment, set Granary:DataDir and the members, or ConnectionStrings:granary.")]
-    private static partial void LogUnconfigured(ILogger logger, string directory);
-
-    [LoggerMessage(22, LogLevel.Warning, "This instance ignores {Settings}, because {Reason}.")]
-    private static partial void LogIgnored(ILogger logger, string[] settings, string reason);
-
     private SupervisedServer StartServer()
     {
-        var shutdownTimeout = _services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
         var callTimeout = _services.GetRequiredService<IOptions<GranaryClientOptions>>().Value.CallTimeout;
         var outer = new OuterHost(_loggers, ConfigureSilo, SettingsSection.WithKeys);
 
@@ -151,36 +141,23 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
         void ConfigureSilo(ISiloBuilder silo)
         {
             GrainSeparation.KeepStore(silo);
+            _deployment.ClientPort?.OfferToKestrel(silo.Services);
 
             // The other members' applications may need the quorum for as long as this one may take to stop.
-            silo.Configure<HostOptions>(host => host.ShutdownTimeout = shutdownTimeout);
+            silo.Configure<HostOptions>(host => host.ShutdownTimeout = _shutdownTimeout);
             silo.Services.AddSingleton<IGrainPropertiesProvider, DeliveryProperties>().AddSingleton<RunningAgent>();
         }
     }
 
-    private async Task StopApplicationOnFailure(SupervisedServer server, IHostApplicationLifetime lifetime)
+    private async Task StopApplicationOnFailure(Task<Exception?> ended, IHostApplicationLifetime lifetime)
     {
-        if (await server.Ended is { } failure)
+        if (await ended is { } failure)
         {
-            LogFailed(_logger, failure.Message);
+            LogFailed(_logger, Describe(failure));
             Environment.ExitCode = _deployment.IsTest ? Environment.ExitCode : ServerFailedException.ExitCode;
             lifetime.StopApplication();
         }
     }
 
-    private async Task DescribeDefaultDirectory(CancellationToken cancellationToken)
-    {
-        if (_deployment is not { DefaultDirectory: { } directory, Server.HasDataDirectory: true })
-        {
-            return;
-        }
-
-        // It is in the project's folder. Several instances may write the file concurrently, and none needs it.
-        await File.WriteAllTextAsync(Path.Combine(directory, ".gitignore"), "*\n", cancellationToken)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (_deployment.IsUnconfigured && !_services.GetRequiredService<IHostEnvironment>().IsDevelopment())
-        {
-            LogUnconfigured(_logger, directory);
-        }
-    }
+    private string Describe(Exception? failure) => SettingsSection.Describe(failure?.Message ?? "it was stopped", _deployment.Server!);
 }

@@ -120,7 +120,7 @@ internal sealed class SupervisedServer : IAsyncDisposable
         _running = null;
         _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
         await run.End();
-        if (_stopping.IsCancellationRequested || server is { NeedsRestart: true, IsOutOfMemory: false, FailedService: null })
+        if (_stopping.IsCancellationRequested || server is { NeedsRestart: true, FailedService: null })
         {
             return null;
         }

@@ -1,0 +1,65 @@
+using Granary.Hosting.Engines;
+
+namespace Granary.Orleans.Server.Deployments;
+
+/// <summary>Warns of settings that are valid, but probably give the application another store than its owner expects.</summary>
+internal static partial class DeploymentWarnings
+{
+    /// <summary>Logs the warnings that may explain a start that waits or fails.</summary>
+    public static void BeforeStart(Deployment deployment, ILogger logger)
+    {
+        if (deployment.IgnoredSettings is [_, ..] ignored)
+        {
+            var reason = deployment.Server is null ? "it connects to another store" : "its store reads only the section Granary";
+            LogIgnored(logger, ignored, reason);
+        }
+
+        if (deployment is { HiddenStores: [_, ..] hidden, Server: { } server })
+        {
+            LogHidden(logger, server.EffectiveDataDirectory, hidden);
+        }
+    }
+
+    /// <summary>Warns of a single instance outside development, because each copy of it has a store of its own.</summary>
+    public static void AfterStart(Deployment deployment, IHostEnvironment environment, ILogger logger)
+    {
+        if (deployment is not { HasEngineSetting: false, Server: { HasDataDirectory: true } server }
+            || environment.IsDevelopment() || EngineModules.ByDirectory(server).IsCluster)
+        {
+            return;
+        }
+
+        if (deployment.IsUnconfigured)
+        {
+            LogUnconfigured(logger, server.EffectiveDataDirectory);
+        }
+        else
+        {
+            LogAlone(logger);
+        }
+    }
+
+    [LoggerMessage(
+        21,
+        LogLevel.Warning,
+        "Granary has no configuration, so this instance is a cluster of its own, with its data in {Directory}. " +
+        "In a deployment, set Granary:DataDir and the members, or ConnectionStrings:granary.")]
+    private static partial void LogUnconfigured(ILogger logger, string directory);
+
+    [LoggerMessage(22, LogLevel.Warning, "This instance ignores {Settings}, because {Reason}.")]
+    private static partial void LogIgnored(ILogger logger, string[] settings, string reason);
+
+    [LoggerMessage(
+        23,
+        LogLevel.Warning,
+        "This instance is a cluster of its own, so a second copy would have other grains. For several, set Granary:InitialCluster " +
+        "or ConnectionStrings:granary. If one is intended, set Granary:Engine to embedded.")]
+    private static partial void LogAlone(ILogger logger);
+
+    [LoggerMessage(
+        24,
+        LogLevel.Warning,
+        "This instance starts with the new directory {Directory}, and does not use the existing state in {Existing}. " +
+        "To use that state, stop the instance, and set Granary:DataDir to its directory.")]
+    private static partial void LogHidden(ILogger logger, string directory, string[] existing);
+}
