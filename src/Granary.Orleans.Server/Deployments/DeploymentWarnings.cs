@@ -42,8 +42,8 @@ internal static partial class DeploymentWarnings
     [LoggerMessage(
         21,
         LogLevel.Warning,
-        "Granary has no configuration, so this instance is a cluster of its own, with its data in {Directory}. " +
-        "In a deployment, set Granary:DataDir and the members, or ConnectionStrings:granary.")]
+        "Granary has no configuration, so this instance is a cluster of its own. " +
+        "In a deployment, set Granary:DataDir and the members, or ConnectionStrings:granary. Its data is in {Directory}.")]
     private static partial void LogUnconfigured(ILogger logger, string directory);
 
     [LoggerMessage(22, LogLevel.Warning, "This instance ignores {Settings}, because {Reason}.")]

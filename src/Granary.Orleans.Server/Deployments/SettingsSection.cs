@@ -44,7 +44,7 @@ internal static partial class SettingsSection
     /// <summary>Returns the variables that the <c>granary</c> program would read, such as <c>ETCD_DATA_DIR</c>.</summary>
     public static IEnumerable<string> ServerVariables(IConfiguration configuration) => configuration.GetChildren()
         .Select(static setting => setting.Key)
-        .Where(static key => key.Split('_', 2) is ["ETCD" or "GRANARY", var flag] && ByKey.ContainsKey(Bare(flag)));
+        .Where(static key => key.ToUpperInvariant().Split('_', 2) is ["ETCD" or "GRANARY", var flag] && ByKey.ContainsKey(Bare(flag)));
 
     /// <exception cref="OrleansConfigurationException">A value is wrong.</exception>
     public static ServerOptions Parse(Dictionary<string, string> flags)

@@ -98,12 +98,15 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
         }
 
         await (_deployment.DefaultDirectory?.HideFromGit(cancellationToken) ?? Task.CompletedTask);
-        DeploymentWarnings.AfterStart(_deployment, _services.GetRequiredService<IHostEnvironment>(), _logger);
     }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        DeploymentWarnings.AfterStart(_deployment, _services.GetRequiredService<IHostEnvironment>(), _logger);
+        return Task.CompletedTask;
+    }
 
     public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
