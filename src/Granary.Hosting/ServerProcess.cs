@@ -23,7 +23,8 @@ internal static class ServerProcess
     /// <exception cref="ServerFailedException">The server cannot write or is out of memory, or its silo or a service failed.</exception>
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
     {
-        using var outOfMemory = new OutOfMemoryExit(options.LogFormat, hasApplication: configureSilo is not null);
+        var hasApplication = configureSilo is not null;
+        using var outOfMemory = new OutOfMemoryExit(options.LogFormat, hasApplication) { ExitTimeout = ExitTimeout };
         if (options.Raft.IsWitness)
         {
             await Witness.Run(options, cancellationToken);

@@ -36,7 +36,7 @@ internal sealed class OutOfMemoryExit : IDisposable
     }
 
     /// <summary>How long an application has after the message to stop by itself.</summary>
-    public TimeSpan ExitTimeout { get; set; } = ServerProcess.ExitTimeout;
+    public TimeSpan ExitTimeout { get; set; }
 
     public void Dispose()
     {

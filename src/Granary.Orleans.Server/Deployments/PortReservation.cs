@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Granary.Hosting.Listening;
+using Granary.Platform;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
 namespace Granary.Orleans.Server.Deployments;
@@ -57,11 +58,7 @@ internal sealed class PortReservation : IDisposable
     /// <summary>Lets a listener that shares its port, as those of Orleans do, bind it. On Linux, the port is never free in between.</summary>
     public void AdmitSuccessor()
     {
-        if (OperatingSystem.IsLinux())
-        {
-            _socket?.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, optionValue: true);
-        }
-        else
+        if (_socket is { } socket && !SharedPorts.TryShare(socket))
         {
             Dispose();
         }

@@ -72,7 +72,7 @@ internal static partial class SettingsSection
         var isAboutDirectory = text.Contains(directory, StringComparison.Ordinal)
             || text.Contains("data directory", StringComparison.Ordinal);
         return isAboutDirectory && !text.Contains(Key, StringComparison.Ordinal)
-            ? $"{text.TrimEnd('.')}. {Key} sets the data directory, and each instance needs its own."
+            ? $"{text.TrimEnd('.')}. {Key} sets this instance's data directory."
             : text;
     }
 
