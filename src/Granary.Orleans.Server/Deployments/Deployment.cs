@@ -27,7 +27,8 @@ internal sealed class Deployment : IDisposable
         var environment = services.GetRequiredService<IHostEnvironment>();
         IsTestCluster = IsFrom("Orleans.TestingHost", registrations);
         IsTool = Tools.Any(tool => IsFrom(tool, registrations));
-        IsTest = IsTestCluster || IsTool || IsFrom("Microsoft.AspNetCore.TestHost", registrations) || IsInWebApplicationFactory(environment);
+        IsTest = IsTestCluster || IsTool || IsFrom("Microsoft.AspNetCore.TestHost", registrations)
+            || IsInWebApplicationFactory(environment);
         var ownsClient = registrations.Effective<IGranaryClient>() == ownClient;
         if (IsTool && ownsClient)
         {

@@ -55,7 +55,7 @@ internal sealed class PortReservation : IDisposable
             reserved.Equals(endpoint) && Interlocked.Exchange(ref _socket, null) is { } socket ? socket : bind(endpoint);
     });
 
-    /// <summary>Lets a listener that shares its port, as those of Orleans do, bind it. On Linux, the port is never free in between.</summary>
+    /// <summary>Lets Orleans' listener, which shares its port, bind it. On Linux, the port is never free in between.</summary>
     public void AdmitSuccessor()
     {
         if (_socket is { } socket && !SharedPorts.TryShare(socket))

@@ -57,8 +57,9 @@ internal sealed class SiloEndpoints(Deployment deployment, IServiceProvider serv
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(nameof(SiloEndpoints), ServiceLifecycleStage.First, _ =>
     {
         var options = services.GetRequiredService<IOptions<EndpointOptions>>().Value;
-        int[] used = [options.SiloListeningEndpoint?.Port ?? options.SiloPort, options.GatewayListeningEndpoint?.Port ?? options.GatewayPort];
-        foreach (var unused in _reservations.Where(reservation => !_canHandOver || !used.Contains(reservation.Port)))
+        var silo = options.SiloListeningEndpoint?.Port ?? options.SiloPort;
+        var gateway = options.GatewayListeningEndpoint?.Port ?? options.GatewayPort;
+        foreach (var unused in _reservations.Where(one => !_canHandOver || (one.Port != silo && one.Port != gateway)))
         {
             unused.Dispose();
         }
