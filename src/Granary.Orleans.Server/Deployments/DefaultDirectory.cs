@@ -60,16 +60,7 @@ internal sealed class DefaultDirectory(string contentRoot)
                 return false;
             }
 
-            // After a power cut, a lost or empty file would hide the data.
-            var draft = NameFile + ".new";
-            using (var file = File.Create(draft))
-            {
-                file.Write(Encoding.UTF8.GetBytes(name + "\n"));
-                DurableFiles.Flush(file);
-            }
-
-            File.Move(draft, NameFile);
-            DurableFiles.FlushDirectory(Path);
+            DurableFiles.Replace(NameFile, Encoding.UTF8.GetBytes(name + "\n"));
             return true;
         }
         catch (LogInUseException)

@@ -27,7 +27,7 @@ internal sealed class SiloEndpoints(Deployment deployment, IServiceProvider serv
             if (services[i] is { IsKeyedService: true, KeyedImplementationFactory: { } create } listeners
                 && listeners.ServiceType == typeof(IConnectionListenerFactory))
             {
-                services[i] = ServiceDescriptor.KeyedSingleton(
+                services[i] = ServiceDescriptor.KeyedSingleton<IConnectionListenerFactory>(
                     listeners.ServiceKey, (provider, key) => Resolve(provider).Wrap((IConnectionListenerFactory)create(provider, key)));
             }
         }
@@ -84,7 +84,7 @@ internal sealed class SiloEndpoints(Deployment deployment, IServiceProvider serv
         options.GatewayPort = _reservations[1].Port;
     }
 
-    private IConnectionListenerFactory Wrap(IConnectionListenerFactory orleans)
+    private Handover Wrap(IConnectionListenerFactory orleans)
     {
         _canHandOver = true;
         return new Handover(orleans, _reservations);
