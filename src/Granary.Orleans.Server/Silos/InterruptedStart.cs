@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Granary.Hosting.Startup;
 
 namespace Granary.Orleans.Server.Silos;
@@ -5,7 +6,8 @@ namespace Granary.Orleans.Server.Silos;
 /// <summary>Turns a stop during the application's start, which may wait for a quorum for minutes, into an ordinary stop.</summary>
 /// <remarks>
 /// .NET's host throws the cancellation from <c>Run</c>, so that the process aborts, and does not stop the services that have started. No
-/// hosted service can prevent that, because those after it throw too.
+/// hosted service can prevent that, because those after it throw too. A program that calls <c>StartAsync</c> itself still gets the
+/// cancellation, since it would otherwise continue as if the host had started.
 /// </remarks>
 internal sealed partial class InterruptedStart(IHost host) : IHost, IAsyncDisposable
 {
@@ -26,11 +28,12 @@ internal sealed partial class InterruptedStart(IHost host) : IHost, IAsyncDispos
     public async Task StartAsync(CancellationToken cancellationToken = default)
     {
         var stopping = Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
+        var isInRun = IsCalledByRun();
         try
         {
             await host.StartAsync(cancellationToken);
         }
-        catch (Exception exception) when (stopping.IsCancellationRequested && IsCancellation(exception))
+        catch (Exception exception) when (isInRun && stopping.IsCancellationRequested && IsCancellation(exception))
         {
             _isInterrupted = true;
             LogInterrupted(Logger);
@@ -61,6 +64,11 @@ internal sealed partial class InterruptedStart(IHost host) : IHost, IAsyncDispos
         host.Dispose();
         return default;
     }
+
+    // Run is an extension method, so only the stack shows it: as RunAsync, or as the state machine of that method.
+    private static bool IsCalledByRun() => new StackTrace().GetFrames().Select(static frame => frame.GetMethod()).Any(static method =>
+        method?.DeclaringType?.DeclaringType == typeof(HostingAbstractionsHostExtensions)
+        || (method?.DeclaringType == typeof(HostingAbstractionsHostExtensions) && method.Name == "RunAsync"));
 
     private static bool IsCancellation(Exception exception) => exception is AggregateException concurrent
         ? concurrent.InnerExceptions.All(IsCancellation)
