@@ -1,4 +1,5 @@
 using Granary.Api.Metrics;
+using Granary.Hosting;
 using Granary.Hosting.Memory;
 using Granary.Hosting.NamedStores;
 using Granary.Protos.Admin;
@@ -59,6 +60,28 @@ public sealed class MemoryReturnTests
 
             puts.CountHandled(StatusCode.Cancelled);
             Assert.False(heap.HasWaitingClients);
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_heap_of_an_application_is_never_compacted(bool hasApplication)
+    {
+        var options = new ServerOptions
+        {
+            Engine = Engine.Memory,
+            ListenClientUrls = [ListenUrl.Parse("http://127.0.0.1:0")],
+            LogLevel = Microsoft.Extensions.Logging.LogLevel.Error,
+        };
+
+        await GranaryServer.Start(options, Cancellation, hasApplication ? static _ => { } : null, Check);
+
+        async Task<bool> Check(GranaryServer started)
+        {
+            await using var server = started;
+            Assert.Equal(hasApplication, server.Services.GetService<IServerHeap>() is null);
+            return false;
         }
     }
 
