@@ -4,7 +4,7 @@ using Granary.Client;
 namespace Granary.Application.Tests;
 
 /// <summary>One of three instances with <c>UseGranary()</c> has a replica that does not serve. The other two are enough.</summary>
-[Trait(Tier.Name, Tier.Full)]
+[Trait(Tier.Name, Tier.Native)]
 public sealed class SickInstanceTests
 {
     private const string Relaying = "so its calls go through the silo";
@@ -19,6 +19,7 @@ public sealed class SickInstanceTests
     [InlineData(ReplicaFault.StalledDisk, ClusterEngine.Raft)]
     [InlineData(ReplicaFault.CutPeerLink, ClusterEngine.Raft)]
     [InlineData(ReplicaFault.FullDisk, ClusterEngine.Postgres)]
+    [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.Linux, Need.Mounts, Need.Strace)]
     public async Task All_grains_work_while_the_leaders_replica_does_not_and_it_returns_by_itself(ReplicaFault fault, ClusterEngine engine)
     {
@@ -54,6 +55,7 @@ public sealed class SickInstanceTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.Linux, Need.Strace)]
     public async Task When_a_replica_fails_for_good_its_grains_save_before_the_exit()
     {
@@ -72,6 +74,7 @@ public sealed class SickInstanceTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.Linux)]
     public async Task A_cut_off_instance_stops_when_its_member_is_removed()
     {
@@ -90,6 +93,7 @@ public sealed class SickInstanceTests
     [Theory]
     [InlineData(100)]
     [InlineData(260)]
+    [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.Linux, Need.Mounts)]
     public async Task A_snapshot_that_meets_a_full_disk_waits_for_space(int freeMebibytes)
     {
@@ -112,6 +116,7 @@ public sealed class SickInstanceTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.Linux, Need.Mounts)]
     public async Task A_leader_that_cannot_apply_its_log_reopens_its_replica_when_space_is_freed()
     {
