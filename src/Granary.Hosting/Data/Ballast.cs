@@ -15,7 +15,7 @@ internal sealed class Ballast(string storeDirectory, DiskSpace space)
 
     private readonly string _path = Path.Combine(storeDirectory, "ballast");
 
-    /// <summary>Whether a store must serve an application's start on a full disk. That is part of the mode that needs no operator.</summary>
+    /// <summary>Whether a store must serve an application's start on a full disk, as part of the mode that needs no operator.</summary>
     public static bool IsKept(ServerOptions options) => options is { AutoCompactionMode: AutoCompactionMode.Adaptive, Named: null };
 
     public void ReleaseIfNeeded()

@@ -3,7 +3,7 @@ using Orleans.Metadata;
 
 namespace Granary.Orleans.Server.Relay;
 
-/// <summary>Finds the other silos that have a replica and can relay calls to it. Only the monitor's reviews use it, one at a time.</summary>
+/// <summary>Finds the other silos that have a replica and can relay calls to it. It is not thread-safe.</summary>
 internal sealed class RelayCandidates(IClusterManifestProvider manifests, IClusterMembershipService membership, ILocalSiloDetails local)
 {
     private const string Property = "granary-relay";

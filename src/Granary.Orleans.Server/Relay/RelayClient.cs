@@ -12,11 +12,14 @@ namespace Granary.Orleans.Server.Relay;
 
 /// <summary>Sends this process's requests to the <see cref="RelayServer"/> of other silos. It is thread-safe.</summary>
 internal sealed class RelayClient(
-    IServiceProvider services, ApplicationStore store, ILocalSiloDetails local, Serializer serializer, IOptions<SiloMessagingOptions> messaging)
-    : GrainServiceClient<IRelayService>(services)
+    IServiceProvider services,
+    ApplicationStore store,
+    ILocalSiloDetails local,
+    Serializer serializer,
+    IOptions<SiloMessagingOptions> messaging) : GrainServiceClient<IRelayService>(services)
 {
     private static readonly StoreResponse NoResponse =
-        StoreResponse.Failure(new Status(StatusCode.Unavailable, "The instance that relays the calls of this one has not served the call."));
+        StoreResponse.Failure(new Status(StatusCode.Unavailable, "The relaying instance has not served the call."));
 
     private readonly byte[] _secret = RandomNumberGenerator.GetBytes(RelayCipher.SecretBytes);
     private long _sequence;
@@ -87,6 +90,7 @@ internal sealed class RelayClient(
         public Task<StoreResponse> Read(Guid key, CancellationToken cancellationToken) =>
             client.Send(relay, new RelayRequest(RelayOperation.Read, sender, Stream: key), cancellationToken);
 
-        public Task Close(Guid key) => client.Send(relay, new RelayRequest(RelayOperation.Close, sender, Stream: key), CancellationToken.None);
+        public Task Close(Guid key) =>
+            client.Send(relay, new RelayRequest(RelayOperation.Close, sender, Stream: key), CancellationToken.None);
     }
 }

@@ -30,7 +30,7 @@ public sealed record CommitLogOptions
     public Func<DiskCapacity>? Capacity { get; init; }
 
     /// <summary>
-    /// Returns what is left of the disk's reserve. If it is set, deletions and the <see cref="Mvcc.Evaluation.RestartWrites"/> may use that.
+    /// Returns what is left of the disk's reserve. If it is set, deletions and <see cref="Mvcc.Evaluation.RestartWrites"/> may use it.
     /// </summary>
     public Func<long>? ReserveBytes { get; init; }
 
