@@ -117,6 +117,7 @@ internal sealed class RaftMember : IAsyncDisposable
     public async Task Start(CancellationToken cancellationToken)
     {
         ClusterVersion.Require(View.Known.Version);
+        await new OtherStoreCheck(Options, Identity, View.Latest, _logger).RefuseCopy(cancellationToken);
         var storing = Lifetime.Run(StoreElectionTimeout);
         _background.Add(storing);
         if (Options.Times.ElectionTimeout > _raft.PreviousElectionTimeout)

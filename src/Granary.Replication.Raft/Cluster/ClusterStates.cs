@@ -35,6 +35,10 @@ internal static class ClusterStates
     public static string ZoneOf(this ClusterState state, ulong id) =>
         state.Version >= ClusterVersion.StoreRepair ? state.Find(id)?.Hosting?.Zone ?? "" : "";
 
+    /// <summary>Whether a member's stored peer URLs lead to a process with these settings.</summary>
+    public static bool IsAt(this MemberRow member, RaftEngineOptions options) =>
+        UrlComparer.Overlap(member.PeerUrls, options.PeerUrls) || UrlComparer.ResolveAlike(member.PeerUrls, options.PeerUrls);
+
     public static bool HasStarted(this MemberRow member) => member.DirectoryId != 0;
 
     /// <summary>Removes a member for good, with its silos and its replicas of named stores.</summary>

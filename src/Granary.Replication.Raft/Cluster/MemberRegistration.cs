@@ -43,7 +43,7 @@ internal sealed partial class MemberRegistration(
     // Returns whether the listed URLs replace the stored ones. A single member may have run on loopback, and needs no one's consent.
     private bool ComparePeerUrls(ClusterState stored)
     {
-        if (options.Host is not null || stored.Find(identity.MemberId) is not { } self || HasUrlAlike(self))
+        if (options.Host is not null || stored.Find(identity.MemberId) is not { } self || self.IsAt(options))
         {
             return false;
         }
@@ -56,9 +56,6 @@ internal sealed partial class MemberRegistration(
         LogOtherUrls(logger, options.WithSettingNames(MemberErrors.OtherUrls(options, self)));
         return false;
     }
-
-    private bool HasUrlAlike(MemberRow self) =>
-        UrlComparer.Overlap(self.PeerUrls, options.PeerUrls) || UrlComparer.ResolveAlike(self.PeerUrls, options.PeerUrls);
 
     private void Register(ClusterState next, bool movesToListedUrls)
     {

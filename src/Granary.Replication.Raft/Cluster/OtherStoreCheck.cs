@@ -4,10 +4,11 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Raft.Cluster;
 
-/// <summary>Finds a listed process that lists this member too, but has a store of its own. Both would serve, with different data.</summary>
+/// <summary>Finds a process with which this member would serve one name from different data.</summary>
 /// <param name="stored">The cluster state in this member's directory.</param>
 internal sealed partial class OtherStoreCheck(RaftEngineOptions options, Identity identity, ClusterState stored, ILogger logger)
 {
+    /// <summary>Finds a listed process that lists this member too, but has a store of its own.</summary>
     /// <exception cref="EngineFailedException">There is such a process, and this member is alone with its store.</exception>
     public async Task Run(CancellationToken cancellationToken)
     {
@@ -26,6 +27,24 @@ internal sealed partial class OtherStoreCheck(RaftEngineOptions options, Identit
         }
 
         LogOtherStore(logger, options.WithSettingNames(error));
+    }
+
+    /// <summary>Finds the original of a copied data directory. The copy has all its IDs, so the other members would admit both.</summary>
+    /// <exception cref="EngineFailedException">This member is already running at its stored peer URL, and has other members.</exception>
+    public async Task RefuseCopy(CancellationToken cancellationToken)
+    {
+        if (options.Host is not null || stored.Members.Count < 2 || stored.Find(identity.MemberId) is not { } self || self.IsAt(options))
+        {
+            return;
+        }
+
+        var response = (await Discovery.Ask(options, [(self.Name, self.PeerUrls)], cancellationToken))[0];
+        if (response.MemberId == identity.MemberId && response.State?.Cluster.ClusterId == stored.ClusterId)
+        {
+            throw new EngineFailedException(
+                $"the data directory is a copy of that of {response}, which is running. To use the copy as a store of its own, start it " +
+                "once with --force-new-cluster. To move that member, stop it first");
+        }
     }
 
     [LoggerMessage(16, LogLevel.Error, "There are two stores: {Reason}")]

@@ -172,6 +172,29 @@ public sealed class ListedMemberTests : RaftTest
     }
 
     [Fact]
+    public async Task A_copy_of_a_running_members_directory_starts_only_as_a_store_of_its_own()
+    {
+        var group = await Found(3);
+        var original = group.Servers[2];
+        await Write(original, "a", "1");
+        await using var copy = Server.NotStarted(Product.Granary);
+        copy.Flags.Add($"--listen-peer-urls={copy.PeerAddress}");
+        copy.Flags.Add($"--initial-advertise-peer-urls={copy.PeerAddress}");
+        await original.Stop(Cancellation);
+        FileSystem.CopyDirectory(original.DataDirectory, copy.DataDirectory);
+        await original.StartAgain(Cancellation);
+
+        var (_, log) = await copy.StartExpectingRefusal(Cancellation);
+
+        Assert.Contains($"is a copy of that of {original.MemberName}", log, StringComparison.Ordinal);
+        copy.Flags.Add("--force-new-cluster");
+        await copy.StartAgain(Cancellation);
+        await Write(copy, "a", "2");
+        Assert.Equal("1", await Read(original, "a"));
+        await AssertVoters(group, 3);
+    }
+
+    [Fact]
     public async Task A_single_member_with_a_new_URL_serves_and_names_the_update()
     {
         var single = (await Found(1, "--engine=raft")).Servers[0];
