@@ -15,13 +15,12 @@ namespace Granary.Orleans.Clustering;
 /// <para>
 /// A restored backup or a copied disk has the original's membership table. A silo that trusted it would join the original's silos, take
 /// grains from them, and save those to the copy. So before Orleans reads the table, the silo writes its <see cref="SiloOrigin"/>, and asks
-/// each listed silo whether it can read that. It marks a silo as dead, in its own store only, if:
+/// each listed silo whether it can read that (<see cref="SiloInquiry"/>). It marks the others as dead, in its own store only.
 /// </para>
-/// <list type="bullet">
-/// <item>that silo cannot read it;</item>
-/// <item>that silo does not respond, and has started in a store with another ID, so a restore need not wait for Orleans' probes;</item>
-/// <item>that silo's release wrote no origin, and the instances with a replica were all members of another store.</item>
-/// </list>
+/// <para>
+/// A silo of an earlier release has no origin, and cannot respond. It is foreign if the instances with a replica were all members of
+/// another store.
+/// </para>
 /// </remarks>
 internal sealed partial class ForeignSilos(
     IGranaryClient client,
@@ -33,8 +32,6 @@ internal sealed partial class ForeignSilos(
     IServiceProvider services,
     ILogger<ForeignSilos> logger) : ILifecycleParticipant<ISiloLifecycle>
 {
-    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(3);
-
     // An origin without a row may be that of a silo that is still starting.
     private static readonly TimeSpan OriginRetention = TimeSpan.FromDays(1);
 
@@ -76,18 +73,11 @@ internal sealed partial class ForeignSilos(
         await faults.Observe(client.PutAsync(_keys.Origin(local.SiloAddress), own.Encode(), cancellationToken: cancellationToken));
 
         var listed = new ListedSilos(_keys, read.KeyValues);
-        var checks = listed.Live.Where(listed.Origins.ContainsKey).ToDictionary(
-            static silo => silo, silo => UsesThisStore(silo, isExpected: listed.Origins[silo].Store == own.Store, cancellationToken));
-        List<SiloAddress> foreign = [];
-        foreach (var (silo, usesThisStore) in checks)
-        {
-            if (!await usesThisStore)
-            {
-                foreign.Add(silo);
-            }
-        }
-
-        if (foreign.Count == checks.Count && await AreOfOtherMembers(listed, cancellationToken))
+        var inquiry = ActivatorUtilities.CreateInstance<SiloInquiry>(services);
+        var verdicts = await Task.WhenAll(listed.Live.Where(listed.Origins.ContainsKey).Select(Examine));
+        var foreign = verdicts.Where(static one => one.Verdict == SiloVerdict.Foreign).Select(static one => one.Silo).ToList();
+        var hasOwnSilo = verdicts.Any(static one => one.Verdict is SiloVerdict.SameStore or SiloVerdict.Unknown);
+        if (!hasOwnSilo && await AreOfOtherMembers(listed, cancellationToken))
         {
             foreign = [.. listed.Live];
         }
@@ -108,23 +98,25 @@ internal sealed partial class ForeignSilos(
         }
 
         return true;
-    }
 
-    // A silo that responds has the last word: it may have been moved to this store while it ran.
-    private async Task<bool> UsesThisStore(SiloAddress silo, bool isExpected, CancellationToken cancellationToken)
-    {
-        if (silo.Endpoint.Equals(local.SiloAddress.Endpoint))
+        async Task<(SiloAddress Silo, SiloVerdict Verdict)> Examine(SiloAddress silo)
         {
-            return isExpected;
-        }
+            var origin = listed.Origins[silo];
+            var verdict = await inquiry.Run(silo, hasStartedHere: origin.Store == own.Store, cancellationToken);
+            if (verdict == SiloVerdict.Gone)
+            {
+                // Without delay, because other starting silos may be waiting for it.
+                await table.Retire(silo, local.SiloAddress, cancellationToken);
+            }
+            else if (verdict == SiloVerdict.SameStore && origin.Store != own.Store)
+            {
+                // It has been moved to this store while it ran. The next starting silo must not take it for a foreign one.
+                var moved = origin with { Store = own.Store };
+                await client.PutAsync(_keys.Origin(silo), moved.Encode(), cancellationToken: cancellationToken);
+            }
 
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(ResponseTimeout);
-        var asking = services.GetRequiredService<SameStoreService.Client>().Of(silo).HasOriginOf(local.SiloAddress, timeout.Token);
-        asking.Ignore();
-        await ((Task)asking.WaitAsync(timeout.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        cancellationToken.ThrowIfCancellationRequested();
-        return asking.IsCompletedSuccessfully ? await asking : isExpected;
+            return (silo, verdict);
+        }
     }
 
     private async Task<bool> AreOfOtherMembers(ListedSilos listed, CancellationToken cancellationToken)

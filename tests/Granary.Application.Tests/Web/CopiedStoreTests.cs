@@ -1,6 +1,7 @@
 using Granary.Client;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.VisualBasic.FileIO;
 
 namespace Granary.Application.Tests.Web;
 
@@ -29,20 +30,27 @@ public sealed class CopiedStoreTests : WebTest
         await Stop(diskless);
     }
 
-    [Fact]
-    public async Task A_copied_disk_with_the_same_IDs_stays_apart_from_the_originals_other_silos()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(3)]
+    public async Task A_copied_disk_with_the_same_IDs_stays_apart_from_the_originals_other_silos(int failedResponses)
     {
         var original = await Start("Granary:DataDir=data");
-        var diskless = await Start($"ConnectionStrings:granary={StoreUrl}");
+        var failures = 0;
+        var diskless = await Start(silo => silo.UseGranary().AddIncomingGrainCallFilter(Fail), $"ConnectionStrings:granary={StoreUrl}");
         await Cart(original, "a").Add();
         await Stop(original);
-        CopyDirectory(Path.Combine(ContentRoot, "data"), Path.Combine(ContentRoot, "copied"));
+        FileSystem.CopyDirectory(Path.Combine(ContentRoot, "data"), Path.Combine(ContentRoot, "copied"));
         original = await Start("Granary:DataDir=data");
+        failures = failedResponses;
 
         var copy = await StartCopy("copied");
 
         await AssertApart(original, copy);
         await Stop(diskless);
+
+        Task Fail(IIncomingGrainCallContext call) =>
+            call.MethodName == "HasOriginOf" && failures-- > 0 ? throw new TimeoutException() : call.Invoke();
     }
 
     [Fact]
@@ -80,16 +88,6 @@ public sealed class CopiedStoreTests : WebTest
 
     private static int ActiveSilos(WebApplication app) => app.Services.GetRequiredService<IClusterMembershipService>()
         .CurrentSnapshot.Members.Values.Count(static member => member.Status == SiloStatus.Active);
-
-    private static void CopyDirectory(string source, string target)
-    {
-        foreach (var file in Directory.EnumerateFiles(source, "*", SearchOption.AllDirectories))
-        {
-            var copy = Path.Combine(target, Path.GetRelativePath(source, file));
-            Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
-            File.Copy(file, copy);
-        }
-    }
 
     private static async Task AssertApart(WebApplication original, WebApplication copy)
     {
