@@ -86,6 +86,11 @@ internal sealed partial class GroupCommit
     /// <exception cref="LogFailedException">It is unknown which records of the group are durable.</exception>
     public Task Start(List<PendingRecord> records)
     {
+        if (IsIdle)
+        {
+            _space.OnIdle();
+        }
+
         var group = new Group(records, CommitSpan.Start(records), Stopwatch.GetTimestamp());
         _lastStart = group.StartedAt;
         _inFlight.Enqueue(group);

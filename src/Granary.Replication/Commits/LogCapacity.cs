@@ -28,6 +28,9 @@ internal sealed partial class LogCapacity(IRecordLog records, ReplicaFlush repli
     // The size of the restart writes that were admitted during this shortage.
     private long _restartBytes;
 
+    // What the batches in flight will take of the reserve. The disk shows that only when they have been applied.
+    private long _unappliedBytes;
+
     /// <inheritdoc cref="CommitLogOptions.ReserveBytes"/>
     public Func<long>? FreeBytes { get; init; }
 
@@ -74,10 +77,18 @@ internal sealed partial class LogCapacity(IRecordLog records, ReplicaFlush repli
         // A deleted value is written once more, into the history. A bulk deletion's size is not known here.
         var effects = batch.Commits.SelectMany(static commit => commit).ToList();
         var margin = effects.Exists(static effect => effect.IsDelete) ? DeletionMarginBytes : RestartMarginBytes;
-        var bytes = batch.SupersededBytes + effects.Sum(static effect => (long)effect.KeyValue.CalculateSize());
-        var fits = !effects.Exists(static effect => effect.Bulk is not null) && FreeBytes() >= margin + (2 * bytes);
-        return fits ? DiskCapacity.Deletions : capacity;
+        var bytes = 2 * (batch.SupersededBytes + effects.Sum(static effect => (long)effect.KeyValue.CalculateSize()));
+        if (effects.Exists(static effect => effect.Bulk is not null) || FreeBytes() - _unappliedBytes < margin + bytes)
+        {
+            return capacity;
+        }
+
+        _unappliedBytes += bytes;
+        return DiskCapacity.Deletions;
     }
+
+    /// <summary>Records that no batch is in flight.</summary>
+    public void OnIdle() => _unappliedBytes = 0;
 
     /// <summary>Records that a write failed for lack of space.</summary>
     public void RecordNoSpace(Exception exception)
