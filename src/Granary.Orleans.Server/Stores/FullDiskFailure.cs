@@ -1,6 +1,7 @@
 using Granary.Log.Segments;
 using Granary.Replication.Commits;
 using Granary.Settings;
+using Granary.Storage.Stores;
 
 namespace Granary.Orleans.Server.Stores;
 
@@ -13,27 +14,31 @@ internal sealed partial class FullDiskFailure(string directory, string reason, I
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
+    public bool HasSpace => DiskLogFiles.FreeBytes(directory) >= NeededBytes;
+
     /// <summary>Returns null if a server has failed for another reason, or has no other members. It must still be open.</summary>
     public static FullDiskFailure? Of(ServerRun run, string reason, ILogger logger)
     {
         var directory = run.Services.GetRequiredService<ServerOptions>().EffectiveDataDirectory;
         var members = run.Members.LastKnown;
         var isAmongOthers = members.Count > 1 && members.Any(member => member.Id == run.MemberId);
-        var hasLogFailed = run.Services.GetRequiredService<ICommitLog>().Failure is not null;
-        return isAmongOthers && hasLogFailed && !HasSpace(directory) ? new FullDiskFailure(directory, reason, logger) : null;
+        var failure = new FullDiskFailure(directory, reason, logger);
+
+        // The space may have been freed since the failure.
+        var logFailure = run.Services.GetRequiredService<ICommitLog>().Failure;
+        var isOfSpace = logFailure is not null && (StoreFullException.IsCauseOf(logFailure) || !failure.HasSpace);
+        return isAmongOthers && isOfSpace ? failure : null;
     }
 
     public async Task WaitForSpace(CancellationToken cancellationToken)
     {
         LogWaiting(logger, NeededBytes >> 20, directory, reason);
-        while (!HasSpace(directory))
+        while (!HasSpace)
         {
             await Task.Delay(PollInterval, cancellationToken);
         }
     }
 
-    private static bool HasSpace(string directory) => DiskLogFiles.FreeBytes(directory) >= NeededBytes;
-
-    [LoggerMessage(23, LogLevel.Error, "This instance's replica stays closed until {Mebibytes} MiB are free in {Directory}: {Reason}")]
+    [LoggerMessage(25, LogLevel.Error, "This instance's replica stays closed until {Mebibytes} MiB are free in {Directory}: {Reason}")]
     private static partial void LogWaiting(ILogger logger, long mebibytes, string directory, string reason);
 }

@@ -83,7 +83,7 @@ internal sealed class SupervisedServer : IAsyncDisposable
                 return new SettingsException(shortage);
             }
 
-            await GranaryServer.Start(options, _stopping.Token, configureSilo: null, Supervise, outer);
+            await RunUntilStop(options, outer);
             return _failure;
         }
         catch (Exception exception)
@@ -92,15 +92,29 @@ internal sealed class SupervisedServer : IAsyncDisposable
         }
     }
 
-    private async Task<bool> Supervise(GranaryServer started)
+    private async Task RunUntilStop(ServerOptions options, OuterHost outer)
     {
-        var fullDisk = await ServeUntilEnd(started);
-        if (fullDisk is not null)
+        // Set from such a failure until the next server has started.
+        FullDiskFailure? fullDisk = null;
+        for (; !_stopping.IsCancellationRequested; options = ServerRestart.OptionsAfter(options))
         {
-            await fullDisk.WaitForSpace(_stopping.Token);
+            await (fullDisk?.WaitForSpace(_stopping.Token) ?? Task.CompletedTask);
+            try
+            {
+                await GranaryServer.Start(options, _stopping.Token, configureSilo: null, Supervise, outer);
+            }
+            catch (Exception) when (fullDisk is { HasSpace: false })
+            {
+                // The disk has filled up again during the start.
+            }
         }
 
-        return !_stopping.IsCancellationRequested;
+        async Task<bool> Supervise(GranaryServer started)
+        {
+            fullDisk = null;
+            fullDisk = await ServeUntilEnd(started);
+            return fullDisk is null && !_stopping.IsCancellationRequested;
+        }
     }
 
     // Disposes of the server. Returns what its restart must wait for, if anything.
