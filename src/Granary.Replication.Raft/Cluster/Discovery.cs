@@ -14,7 +14,8 @@ internal static class Discovery
         await Task.WhenAll(members.Select(async member =>
         {
             var responses = await Task.WhenAll(member.Urls.Select(url => Ask(options, member.Name, url, cancellationToken)));
-            return responses.Newest() ?? Array.Find(responses, static response => response.Failure is null) ?? responses[0];
+            var failed = responses.FirstOrDefault() ?? new Response(member.Name, Url: "") { Failure = "it has no URL" };
+            return responses.Newest() ?? Array.Find(responses, static response => response.Failure is null) ?? failed;
         }));
 
     /// <summary>The response with the most recent state; null if none has a state.</summary>
