@@ -26,10 +26,14 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
     private readonly StoreContainer _container = new();
     private readonly TaskCompletionSource<StoreCatalog> _catalog = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ClusterGrowth? _growth;
+    private volatile bool _isOpen;
     private volatile RaftModule? _raft;
 
     /// <summary>The replica and the log; null until they are open.</summary>
     public ServerStorage? Storage { get; private set; }
+
+    /// <summary>Whether <see cref="Open"/> has registered the services. An application's configuration runs concurrently with it.</summary>
+    public bool IsOpen => _isOpen;
 
     /// <summary>The default store has the catalog of named stores once it is on Raft. A single server gets it only if it grows.</summary>
     public Task<StoreCatalog> Catalog => _catalog.Task;
@@ -76,6 +80,8 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
         {
             OpenCatalog(raft);
         }
+
+        _isOpen = true;
 
         void OpenCatalog(RaftModule module)
         {
