@@ -155,7 +155,7 @@ internal sealed partial class ReplicaMonitor(
         return failure;
     }
 
-    // All candidates are probed, because a probe also tells each that it must deliver this silo's subscriptions to keys.
+    // All candidates are probed, because a probe also makes each take over this silo's subscriptions to keys.
     private async Task<SiloAddress?> FindRelay(List<(SiloAddress Silo, bool IsActive)> candidates, SiloAddress? current)
     {
         var isStopping = lifetime.ApplicationStopping.IsCancellationRequested;

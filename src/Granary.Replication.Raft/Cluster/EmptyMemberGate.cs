@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Raft.Cluster;
 
-/// <summary>Stands in for a member that waits at its first start. It tells other founders that it has no data, and admits none.</summary>
+/// <summary>Stands in for a member that waits at its first start. It reports that it has no data, and admits no member.</summary>
 internal sealed class EmptyMemberGate(IPeerSecurity? security) : IPeerAdmission
 {
     public IPeerSecurity? Security => security;
