@@ -31,7 +31,7 @@ public sealed class CheckpointTests
     public async Task A_deletion_spares_the_checkpoint_of_a_subscription_that_its_writer_did_not_know(int knownAfter, bool isKept)
     {
         using var store = new TestStore(replicas: 1);
-        var checkpoints = new CheckpointStore(store, store.Replicas[0], NullLogger<CheckpointStore>.Instance);
+        var checkpoints = new CheckpointStore(store, store.Source, NullLogger<CheckpointStore>.Instance);
         var partition = PartitionId.OfExplicit(Sample.Grain);
         var epoch = await new SubscriptionRegistry(store, NullLogger<SubscriptionRegistry>.Instance).Add(Sample, 2);
         await checkpoints.Save([(partition, Checkpoint.Of(epoch + 1, []))], epoch + 1, TestContext.Current.CancellationToken);
@@ -46,7 +46,7 @@ public sealed class CheckpointTests
     {
         using var store = new TestStore(replicas: 1);
         await new SubscriptionRegistry(store, NullLogger<SubscriptionRegistry>.Instance).Add(Sample, 2);
-        await new CheckpointStore(store, store.Replicas[0], NullLogger<CheckpointStore>.Instance).Save(
+        await new CheckpointStore(store, store.Source, NullLogger<CheckpointStore>.Instance).Save(
             [(PartitionId.OfExplicit(Sample.Grain), Checkpoint.Of(3, [new([1], 2)]))], 3, TestContext.Current.CancellationToken);
         Assert.Equal(
             """

@@ -5,6 +5,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Platform;
 using Granary.Protos;
+using Granary.Replication;
 using Granary.Replication.Roles;
 using Granary.Streams.Registry;
 using Grpc.Core;
@@ -22,6 +23,8 @@ internal sealed class StreamStore(Keyspace keyspace, ILeadership leadership, Oth
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(1));
 
     public bool HasLeader => leadership.IsLeaderAlive;
+
+    public TimeProvider ProbeClock => CoarseClock.Instance;
 
     public Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken) =>
         replicas.Responds(silo.ToParsableString(), timeout, cancellationToken);

@@ -2,6 +2,7 @@ using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Orleans.Server.Relay;
 using Granary.Protos;
+using Granary.Replication;
 using Granary.Streams.Registry;
 
 namespace Granary.Orleans.Server.KeyStreams;
@@ -10,6 +11,8 @@ namespace Granary.Orleans.Server.KeyStreams;
 internal sealed class ClientStreamStore(IGranaryClient client, RelayedSilos relayed) : IStreamStore
 {
     public bool HasLeader => true;
+
+    public TimeProvider ProbeClock => CoarseClock.Instance;
 
     // A silo whose replica does not serve has no changes to deliver. The application's own failure detection handles a silent silo.
     public Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken) =>

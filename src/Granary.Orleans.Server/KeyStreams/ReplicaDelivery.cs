@@ -1,5 +1,4 @@
 using Granary.Orleans.Server.Stores;
-using Granary.Storage.Replicas;
 using Granary.Streams.Delivery;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
@@ -119,10 +118,7 @@ internal sealed partial class ReplicaDelivery(
     private async Task Deliver(ServerRun run)
     {
         var delivery = ActivatorUtilities.CreateInstance<DeliveryServices>(
-            services,
-            run.Services.GetRequiredService<Replica>(),
-            run.Services.GetRequiredService<CommitFanOut>(),
-            run.Services.GetRequiredService<SubscriptionMetrics>());
+            services, run.Services.GetRequiredService<IChangeSource>(), run.Services.GetRequiredService<SubscriptionMetrics>());
         using var agent = ActivatorUtilities.CreateInstance<DeliveryAgent>(services, CheckpointsOf(run), delivery);
 
         // A BackgroundService links its stopping token to the token of its start.

@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
@@ -26,7 +25,7 @@ internal sealed partial class DeliveryAgent(
     private readonly RevisionAges _ages = new(TimeProvider.System);
 
     // Follows the keys of the explicit subscriptions. A change is acknowledged once it is in the table.
-    private StreamCursor? _changes;
+    private IStreamCursor? _changes;
 
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -45,7 +44,7 @@ internal sealed partial class DeliveryAgent(
 
     public SubscriptionReport Report()
     {
-        var revision = services.Replica.State.Revision;
+        var revision = services.Source.Revision;
         _ages.Record(revision);
         lock (_gate)
         {
@@ -78,8 +77,8 @@ internal sealed partial class DeliveryAgent(
         using var stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         try
         {
-            LoadSubscriptions();
             var token = stopping.Token;
+            await LoadSubscriptions(token);
             Task[] loops = [FollowSubscriptions(token), CheckpointPeriodically(token), .. ownership.Watch(Rebalance, token)];
 
             // A loop that fails stops the server, so that other silos take over.
@@ -115,16 +114,14 @@ internal sealed partial class DeliveryAgent(
         services.OnClusterChanged();
     }
 
-    private void LoadSubscriptions()
+    private async Task LoadSubscriptions(CancellationToken cancellationToken)
     {
+        var (pairs, revision) = await services.Source.ReadAll(ReservedKeys.AllSubscriptions, cancellationToken);
         lock (_gate)
         {
-            using var view = services.Replica.View();
-            using var scan = view.Scan(ReservedKeys.AllSubscriptions, view.Revision);
             var removed = _table.Keys.ToHashSet();
-            while (scan.MoveNext(CancellationToken.None))
+            foreach (var pair in pairs)
             {
-                var pair = scan.Read(withValue: true);
                 removed.Remove(pair.Key);
                 _table.Set(pair.Key, registry.Parse(pair));
             }
@@ -140,7 +137,7 @@ internal sealed partial class DeliveryAgent(
             }
 
             _changes?.Dispose();
-            _changes = services.FanOut.Open(ReservedKeys.AllSubscriptions, view.Revision + 1);
+            _changes = services.Source.Open(ReservedKeys.AllSubscriptions, revision + 1);
         }
     }
 
@@ -151,7 +148,7 @@ internal sealed partial class DeliveryAgent(
             var batch = await _changes!.Read(cancellationToken);
             if (batch.Items.Any(static item => item.Commit is null))
             {
-                LoadSubscriptions();
+                await LoadSubscriptions(cancellationToken);
                 continue;
             }
 
@@ -202,7 +199,7 @@ internal sealed partial class DeliveryAgent(
         using var timer = new PeriodicTimer(services.Options.Value.CheckpointInterval);
         for (var tick = 1L; await timer.WaitForNextTickAsync(cancellationToken); tick++)
         {
-            _ages.Record(services.Replica.State.Revision);
+            _ages.Record(services.Source.Revision);
             await WriteCheckpoints(includeIdle: tick % IdleIntervals == 0, cancellationToken);
         }
     }
@@ -250,8 +247,8 @@ internal sealed partial class DeliveryAgent(
 
         return stored.Lagging.Length != current.Lagging.Length
             || (stored.Next < stored.Revision && stored.Next != current.Next)
-            || stored.Revision < services.Replica.State.CompactedRevision
-            || (includeIdle && stored.Revision <= services.FanOut.LastUserRevision);
+            || stored.Revision < services.Source.CompactedRevision
+            || (includeIdle && stored.Revision <= services.Source.LastUserRevision);
     }
 
     [LoggerMessage(2, LogLevel.Warning, "Cannot store the progress of stream subscriptions, so events may be delivered again: {Reason}")]

@@ -1,5 +1,4 @@
 using Granary.Platform;
-using Granary.Storage.Replicas;
 using Granary.Streams.Reading;
 using Granary.Streams.Subscribers;
 using Microsoft.Extensions.Logging;
@@ -9,8 +8,8 @@ namespace Granary.Streams.Delivery;
 
 /// <summary>The services that all partitions and deliveries of a silo use.</summary>
 internal sealed record DeliveryServices(
-    Replica Replica, CommitFanOut FanOut, IGrainFactory Grains, IOptions<DurableSubscriptionOptions> Options,
-    SubscriptionMetrics Metrics, ILogger<DeliveryAgent> Logger)
+    IChangeSource Source, IGrainFactory Grains, IOptions<DurableSubscriptionOptions> Options, SubscriptionMetrics Metrics,
+    ILogger<DeliveryAgent> Logger)
 {
     private TaskCompletionSource _clusterChange = new(TaskCreationOptions.RunContinuationsAsynchronously);
 

@@ -19,7 +19,7 @@ internal sealed class ExplicitPartition(PartitionId id, Checkpoint? stored, Deli
             previous.Dispose();
         }
 
-        var cursor = services.FanOut.Open(CommitStream.KeysOf(subscription.Stream), from, scanFrom);
+        var cursor = services.Source.Open(CommitStream.KeysOf(subscription.Stream), from, scanFrom);
         var delivery = new GrainDelivery(subscription, cursor, services);
         _deliveries.Add(subscription.Id, delivery);
         delivery.Start(CountBatch);

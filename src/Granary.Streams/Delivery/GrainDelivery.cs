@@ -8,11 +8,11 @@ using Orleans.Runtime;
 namespace Granary.Streams.Delivery;
 
 /// <summary>Sends one subscription's batches to its grain, one at a time, and each until the grain acknowledges it.</summary>
-internal sealed partial class GrainDelivery(Subscription subscription, StreamCursor cursor, DeliveryServices services) : IDisposable
+internal sealed partial class GrainDelivery(Subscription subscription, IStreamCursor cursor, DeliveryServices services) : IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _attempted = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile StreamCursor _cursor = cursor;
+    private volatile IStreamCursor _cursor = cursor;
     private IDeliveryExtension? _subscriber;
     private int _timeouts;
     private volatile DeliveryFailure? _failure;
@@ -134,7 +134,7 @@ internal sealed partial class GrainDelivery(Subscription subscription, StreamCur
             _failure = null;
             _skipped = null;
             _skippedFrom = null;
-            _cursor = services.FanOut.Open(CommitStream.KeysOf(subscription.Stream), result.RewindTo);
+            _cursor = services.Source.Open(CommitStream.KeysOf(subscription.Stream), result.RewindTo);
             return true;
         }
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Google.Protobuf;
-using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Streams.Reading;
@@ -23,7 +22,7 @@ internal sealed partial class ImplicitPartition : Partition
 
     private readonly ImplicitBinding _binding;
     private readonly DeliveryServices _services;
-    private readonly StreamCursor _cursor;
+    private readonly IStreamCursor _cursor;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
 
@@ -37,7 +36,7 @@ internal sealed partial class ImplicitPartition : Partition
         : base(id, stored)
     {
         (_binding, _services) = (binding, services);
-        _cursor = services.FanOut.Open(KeyRange.OfPrefix(binding.Prefix), stored.Next);
+        _cursor = services.Source.Open(KeyRange.OfPrefix(binding.Prefix), stored.Next);
         foreach (var grain in stored.Lagging)
         {
             Deliver(new IdSpan(grain.Id), grain.Next, until: stored.Revision - 1);
@@ -137,7 +136,7 @@ internal sealed partial class ImplicitPartition : Partition
         }
 
         var keys = KeyRange.OfPrefix(_binding.Prefix);
-        while (ReadOldest(keys) is [.., var last] page)
+        while (await ReadOldest(keys) is [.., var last] page)
         {
             // The grain of a prefix may have missed a deletion, even if its remaining keys are unchanged.
             foreach (var pair in page.Where(pair => IsOwn(pair.Key) && (!_binding.IsPerKey || pair.ModRevision >= gap.Revision)))
@@ -150,21 +149,13 @@ internal sealed partial class ImplicitPartition : Partition
     }
 
     /// <summary>Reads a page of keys as of the compacted revision.</summary>
-    private List<KeyValue> ReadOldest(KeyRange keys)
+    private Task<List<KeyValue>> ReadOldest(KeyRange keys)
     {
         // The lock keeps the replica from being read after Dispose.
         lock (_gate)
         {
             _stopping.Token.ThrowIfCancellationRequested();
-            using var view = _services.Replica.View();
-            using var scan = view.Scan(keys, view.CompactedRevision);
-            List<KeyValue> page = [];
-            while (page.Count < KeysPerPage && scan.MoveNext(_stopping.Token))
-            {
-                page.Add(scan.Read(withValue: false));
-            }
-
-            return page;
+            return _services.Source.ReadOldest(keys, KeysPerPage, _stopping.Token);
         }
     }
 
@@ -230,12 +221,11 @@ internal sealed partial class ImplicitPartition : Partition
     }
 
     // A deletion can have millions of events, which each grain's cursor would scan again. Without a put, the key has no other event in it.
-    private StreamCursor Open(KeyRange keys, long from, StreamItem? deletion)
+    private IStreamCursor Open(KeyRange keys, long from, StreamItem? deletion)
     {
-        using var view = _services.Replica.View();
-        return deletion is not null && from > view.CompactedRevision && view.FindPutAt(keys.Start, from) is null
-            ? _services.FanOut.Open(keys, from, from + 1, deletion)
-            : _services.FanOut.Open(keys, from);
+        return deletion is not null && _services.Source.IsOnlyDeleted(keys.Start, from)
+            ? _services.Source.Open(keys, from, from + 1, deletion)
+            : _services.Source.Open(keys, from);
     }
 
     /// <summary>

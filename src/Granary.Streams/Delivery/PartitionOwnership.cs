@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using Granary.Replication;
 using Granary.Streams.Registry;
 using Orleans.Metadata;
 using Orleans.Runtime;
@@ -50,7 +49,7 @@ internal sealed class PartitionOwnership(
     // Orleans declares a silent silo dead late, because that silo must then stop. Delivering its partitions too does it no harm.
     private async Task ProbeOwners(Action changed, CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(ProbeInterval, CoarseClock.Instance);
+        using var timer = new PeriodicTimer(ProbeInterval, store.ProbeClock);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
             var others = ActiveSilos().Where(silo => !silo.Key.Equals(local.SiloAddress) && DeliveryProperties.CanDeliverAny(silo.Value));

@@ -34,8 +34,7 @@ internal sealed partial class CommitFanOut : FanOut, ICommitFilter, IDisposable
     /// <summary>The last dispatched or skipped revision that may have changed a key that is not reserved.</summary>
     public long LastUserRevision => Volatile.Read(ref _lastUserRevision);
 
-    /// <summary>Opens a cursor at the start of a revision, which may be compacted or in the future.</summary>
-    /// <param name="scanFrom">A later revision, if the stream has nothing but <paramref name="first"/> before it.</param>
+    /// <inheritdoc cref="IChangeSource.Open"/>
     public StreamCursor Open(KeyRange keys, long from, long? scanFrom = null, StreamItem? first = null)
     {
         var buffer = new CursorBuffer(keys, from) { Position = new EventPosition(scanFrom ?? from) };

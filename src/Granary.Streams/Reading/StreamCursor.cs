@@ -1,7 +1,7 @@
 namespace Granary.Streams.Reading;
 
-/// <summary>One reader's position in the changes of a key range. An item stays in the cursor until the reader acknowledges it.</summary>
-internal sealed class StreamCursor(CommitFanOut fanOut, CursorBuffer buffer) : IDisposable
+/// <summary>A reader's side of a cursor in the replica's fan-out.</summary>
+internal sealed class StreamCursor(CommitFanOut fanOut, CursorBuffer buffer) : IStreamCursor
 {
     public CursorProgress Progress
     {
@@ -14,7 +14,6 @@ internal sealed class StreamCursor(CommitFanOut fanOut, CursorBuffer buffer) : I
         }
     }
 
-    /// <summary>Returns the items that are not acknowledged, and waits if there are none.</summary>
     public async ValueTask<StreamBatch> Read(CancellationToken cancellationToken)
     {
         while (true)
@@ -35,7 +34,6 @@ internal sealed class StreamCursor(CommitFanOut fanOut, CursorBuffer buffer) : I
         }
     }
 
-    /// <summary>Removes the batch that was read last.</summary>
     public void Acknowledge(StreamBatch batch) => fanOut.Acknowledge(buffer, batch);
 
     public void Dispose() => fanOut.Close(buffer);

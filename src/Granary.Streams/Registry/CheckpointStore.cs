@@ -2,15 +2,14 @@ using System.Text.Json;
 using Granary.Mvcc.Keys;
 using Granary.Platform;
 using Granary.Protos;
-using Granary.Storage.Replicas;
 using Granary.Streams.Reading;
 using Microsoft.Extensions.Logging;
 using static Granary.Streams.Registry.Operations;
 
 namespace Granary.Streams.Registry;
 
-/// <summary>Stores the checkpoints of partitions. It reads the local replica, because an outdated checkpoint is still correct.</summary>
-internal sealed partial class CheckpointStore(IStreamStore store, Replica replica, ILogger<CheckpointStore> logger)
+/// <summary>Stores the checkpoints of partitions. It reads them from the source, because an outdated one is still correct.</summary>
+internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource source, ILogger<CheckpointStore> logger)
 {
     // Each attempt has already waited for a leader until its timeout.
     private static readonly Backoff StartDelays = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromMilliseconds(20));
@@ -20,7 +19,7 @@ internal sealed partial class CheckpointStore(IStreamStore store, Replica replic
     {
         try
         {
-            var pair = Find(KeyOf(partition));
+            var pair = source.Find(KeyOf(partition));
             var checkpoint = pair is null ? null : JsonSerializer.Deserialize(pair.Value.Span, RegistryJson.Default.Checkpoint);
             return checkpoint is null || IsValid(checkpoint, pair!.ModRevision)
                 ? checkpoint
@@ -33,7 +32,7 @@ internal sealed partial class CheckpointStore(IStreamStore store, Replica replic
         }
     }
 
-    public bool Exists(PartitionId partition) => Find(KeyOf(partition)) is not null;
+    public bool Exists(PartitionId partition) => source.Find(KeyOf(partition)) is not null;
 
     /// <summary>Writes checkpoints in one txn. Null deletes a checkpoint, unless its partition may have a subscription by then.</summary>
     /// <param name="registryRevision">The caller knows all changes of the subscriptions before this revision.</param>
@@ -63,7 +62,7 @@ internal sealed partial class CheckpointStore(IStreamStore store, Replica replic
 
         async Task<KeyValue> FindOrWrite()
         {
-            if (Find(key) is { } known)
+            if (source.Find(key) is { } known)
             {
                 return known;
             }
@@ -93,12 +92,6 @@ internal sealed partial class CheckpointStore(IStreamStore store, Replica replic
     };
 
     private static KeyRange KeyOf(PartitionId partition) => Only(ReservedKeys.Checkpoints + partition);
-
-    private KeyValue? Find(KeyRange key)
-    {
-        using var view = replica.View();
-        return view.Find(key.Start, view.Revision);
-    }
 
     [LoggerMessage(1, LogLevel.Warning, "The stream checkpoint {Partition} is invalid; delivering from the subscriptions' start. {Reason}")]
     private static partial void LogInvalid(ILogger logger, PartitionId partition, string reason);

@@ -9,6 +9,9 @@ internal interface IStreamStore
     /// <summary>False if this member's replica may have stopped receiving commits.</summary>
     bool HasLeader { get; }
 
+    /// <summary>Times the probes of other silos.</summary>
+    TimeProvider ProbeClock => TimeProvider.System;
+
     /// <summary>Whether another member's silo responds in time. It throws only if the token is canceled.</summary>
     Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken);
 

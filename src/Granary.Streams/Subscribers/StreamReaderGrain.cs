@@ -10,12 +10,12 @@ namespace Granary.Streams.Subscribers;
 /// Holds a client's cursor between its reads. As a stateless worker it runs on the silo of the client's gateway, and needs no directory.
 /// </summary>
 [StatelessWorker(1, removeIdleWorkers: false), CollectionAgeLimit(Minutes = 2), GrainType("granary-stream-reader")]
-internal sealed class StreamReaderGrain(CommitFanOut fanOut, IStreamStore store, IHostApplicationLifetime lifetime)
+internal sealed class StreamReaderGrain(IChangeSource source, IStreamStore store, IHostApplicationLifetime lifetime)
     : Grain, IStreamReaderGrain, IDisposable
 {
     private static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(2);
 
-    private StreamCursor? _cursor;
+    private IStreamCursor? _cursor;
 
     // The end of the last response.
     private ItemPosition _next;
@@ -28,7 +28,7 @@ internal sealed class StreamReaderGrain(CommitFanOut fanOut, IStreamStore store,
         if (_cursor is null || from != _next)
         {
             _cursor?.Dispose();
-            _cursor = fanOut.Open(CommitStream.KeysOf(stream), from.Revision);
+            _cursor = source.Open(CommitStream.KeysOf(stream), from.Revision);
             _next = from;
         }
 

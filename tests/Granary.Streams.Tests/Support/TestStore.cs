@@ -7,6 +7,7 @@ using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores.Memory;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Streams.Tests.Support;
 
@@ -23,6 +24,8 @@ internal sealed class TestStore : IStreamStore, IDisposable
     }
 
     public Replica[] Replicas { get; }
+
+    public ReplicaSource Source => new(Replicas[0], new CommitFanOut(Replicas[0], NullLogger<CommitFanOut>.Instance));
 
     public bool HasLeader => true;
 
