@@ -9,6 +9,8 @@ using OrleansCodeGen.Granary.Streams;
 [assembly: TypeForwardedTo(typeof(Commit))]
 [assembly: TypeForwardedTo(typeof(CommitRange))]
 [assembly: TypeForwardedTo(typeof(CommitStream))]
+[assembly: TypeForwardedTo(typeof(DurableSubscriptionOptions))]
+[assembly: TypeForwardedTo(typeof(FailedCommit))]
 [assembly: TypeForwardedTo(typeof(RevisionCompactedException))]
 [assembly: TypeForwardedTo(typeof(RevisionToken))]
 

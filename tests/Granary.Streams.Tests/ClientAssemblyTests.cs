@@ -20,6 +20,7 @@ public sealed class ClientAssemblyTests : SiloTest
     {
         var forwarded = typeof(GranaryStreamsExtensions).Assembly.GetForwardedTypes();
         Assert.Equal([typeof(GranaryStreamsClientExtensions)], typeof(Commit).Assembly.GetExportedTypes().Except(forwarded));
+        Assert.Empty(typeof(FailedCommit).Assembly.GetExportedTypes().Except(forwarded));
     }
 
     [Fact]

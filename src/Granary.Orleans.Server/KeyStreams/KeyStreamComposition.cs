@@ -2,6 +2,7 @@ using Granary.Grains.Serialization;
 using Granary.Orleans.Server.Deployments;
 using Granary.Streams;
 using Granary.Streams.Delivery;
+using Granary.Streams.Hosting;
 using Granary.Streams.Registry;
 using Granary.Streams.Subscribers;
 using Orleans.Metadata;

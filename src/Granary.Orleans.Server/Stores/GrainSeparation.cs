@@ -11,7 +11,7 @@ namespace Granary.Orleans.Server.Stores;
 internal static class GrainSeparation
 {
     private static readonly HashSet<Assembly> OfStore =
-        [typeof(KeyRangeOptions).Assembly, typeof(GranaryServer).Assembly, typeof(GranaryStreamsExtensions).Assembly];
+        [typeof(KeyRangeOptions).Assembly, typeof(GranaryServer).Assembly, typeof(DurableSubscriptionOptions).Assembly];
 
     // The further ones that a plain member has grains from.
     private static readonly HashSet<string?> Libraries =

@@ -16,6 +16,7 @@
       <Type Name="Granary.Streams.CommitRange" Dynamic="Required All" />
       <Type Name="Granary.Streams.Reading.ItemPosition" Dynamic="Required All" />
     </Assembly>
+    <Assembly Name="Granary.Streams.Delivery" />
     <Assembly Name="Orleans.Connections.Security" />
     <Assembly Name="Orleans.Core">
       <Type Name="Orleans.GrainDirectory.AddressAndTag" Dynamic="Required All" />

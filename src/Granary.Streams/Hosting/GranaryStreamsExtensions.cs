@@ -78,23 +78,6 @@ public static class GranaryStreamsExtensions
         return silo.AddSubscribingGrains();
     }
 
-    /// <summary>Adds the grains' side of durable subscriptions, which needs no replica.</summary>
-    internal static ISiloBuilder AddSubscribingGrains(this ISiloBuilder silo)
-    {
-        var services = silo.Services;
-        services.AddOptions<DurableSubscriptionOptions>().ValidateOnStart()
-            .Validate(
-                static options => options.CheckpointInterval is { TotalMilliseconds: >= 1, TotalDays: <= 1 },
-                "CheckpointInterval must be between a millisecond and a day.")
-            .Validate(
-                static options => options is { RetryLimit: null, OnRetryLimit: null } or { RetryLimit: >= 0, OnRetryLimit: not null },
-                "RetryLimit must be 0 or more, and be set together with OnRetryLimit, which decides whether a commit is skipped.");
-        services.AddSingleton<SubscriberChecks>().AddSingleton<HandlerFailures>().AddSingleton<SubscriptionRegistry>();
-        services.AddOptions<OrleansJsonSerializerOptions>().PostConfigure<KeyStreamProvider>(
-            static (json, provider) => json.JsonSerializerSettings.Converters.Add(new KeyStreamJsonConverter(provider)));
-        return silo.AddGrainExtension<IDeliveryExtension, GrainSubscriber>();
-    }
-
     // Uses the generated codecs, because the default serializer (reflection-based JSON) does not work under Native AOT.
     private static void AddMemoryStorage(ISiloBuilder silo, string name) => silo.AddMemoryGrainStorage(
         name,

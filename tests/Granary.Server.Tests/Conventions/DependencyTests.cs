@@ -22,7 +22,8 @@ public sealed class DependencyTests
         ["Snapshots"] = ["Storage"],
         ["Backup"] = ["Replication", "Snapshots"],
         ["Streams.Client"] = ["Grains.Abstractions", "Platform"],
-        ["Streams"] = ["Streams.Client", "Replication"],
+        ["Streams.Delivery"] = ["Streams.Client"],
+        ["Streams"] = ["Streams.Delivery", "Replication"],
         ["Grains.Abstractions"] = ["Mvcc"],
         ["Grains"] = ["Grains.Abstractions", "Replication", "Streams"],
         ["Api"] = ["Grains", "Backup"],
@@ -74,7 +75,7 @@ public sealed class DependencyTests
     [InlineData(
         "Orleans", "Granary.Api", "Granary.Console", "Granary.Gateway", "Granary.Grains", "Granary.Grains.Abstractions", "Granary.Hosting", "Granary.Orleans.Client",
         "Granary.Replication.Postgres", "Granary.Replication.Raft", "Granary.Streams", "Granary.Streams.Client",
-        "Granary.Testing", "granary")]
+        "Granary.Streams.Delivery", "Granary.Testing", "granary")]
     public void A_library_is_used_only_by_its_layers(string library, params string[] layers)
     {
         var users = Directory.GetFiles(AppContext.BaseDirectory, "*.dll").Select(Path.GetFileNameWithoutExtension)
