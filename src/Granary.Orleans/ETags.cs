@@ -7,6 +7,6 @@ internal static class ETags
 {
     public static string Of(long revision) => revision.ToString(CultureInfo.InvariantCulture);
 
-    /// <exception cref="FormatException">The ETag was not issued by these providers.</exception>
-    public static long Revision(string etag) => long.Parse(etag, CultureInfo.InvariantCulture);
+    /// <summary>Returns -1, which is the mod revision of no key, for an ETag that is not a number.</summary>
+    public static long Revision(string etag) => long.TryParse(etag, CultureInfo.InvariantCulture, out var revision) ? revision : -1;
 }

@@ -132,6 +132,27 @@ public sealed class GrainStorageTests(BothServers servers)
     }
 
     [Theory]
+    [InlineData(Product.Etcd, "W/\"0x8D\"", 10)]
+    [InlineData(Product.Granary, "", 10)]
+    [InlineData(Product.Granary, "99999999999999999999", 10)]
+    [InlineData(Product.Granary, "foreign", 300_000)]
+    public async Task An_ETag_that_is_not_a_number_matches_no_state(Product product, string etag, int bytes)
+    {
+        await using var client = new GranaryClient(servers.Of(product).Address);
+        var storage = Storage(client);
+        var state = new GrainState<Blob>(new Blob([1]));
+        await storage.WriteStateAsync("s", Grain, state);
+        var foreign = new GrainState<Blob>(new Blob(new byte[bytes]), etag);
+
+        var conflict = await Assert.ThrowsAsync<InconsistentStateException>(() => storage.WriteStateAsync("s", Grain, foreign));
+
+        Assert.Equal((state.ETag, etag), (conflict.StoredEtag, conflict.CurrentEtag));
+        await Assert.ThrowsAsync<InconsistentStateException>(() => storage.ClearStateAsync("s", Grain, foreign));
+        await Assert.ThrowsAsync<InconsistentStateException>(() => storage.WriteStateAsync("missing", Grain, foreign));
+        Assert.Single(await Keys(client));
+    }
+
+    [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
     [Trait(Tier.Name, Tier.Native)]
