@@ -30,6 +30,7 @@ internal sealed class Connection : IDisposable
         Invoker = _channel.CreateCallInvoker();
         Health = new ConnectionHealth(all, this);
         Unary = new UnaryCalls(all, this);
+        Product = new ServerProduct(Invoker);
         _closing = all.Closed.UnsafeRegister(static channel => ((GrpcChannel)channel!).Dispose(), _channel);
     }
 
@@ -42,6 +43,8 @@ internal sealed class Connection : IDisposable
     public ConnectionHealth Health { get; }
 
     public UnaryCalls Unary { get; }
+
+    public ServerProduct Product { get; }
 
     public bool HasCalls => Volatile.Read(ref _references) > (_isRetired ? 0 : 1);
 

@@ -15,7 +15,7 @@ internal enum FailureAction
     LeaveEndpoint,
 }
 
-/// <summary>The table from errors to actions. Only <see cref="Tokens"/> adds to it, for a rejected token.</summary>
+/// <summary>The table from errors to actions. Only <see cref="GrpcCalls"/> adds to it, for a rejected token and a full etcd.</summary>
 /// <param name="Action">What to do next.</param>
 /// <param name="MayBeApplied">Whether the request may have taken effect. Such a write is never repeated.</param>
 internal readonly record struct FailureRule(FailureAction Action, bool MayBeApplied)

@@ -102,6 +102,14 @@ internal sealed class GrpcCalls : ICalls
             }
             catch (RpcException exception)
             {
+                if (token is not null && exception.Status.Detail == GranaryException.NoSpace)
+                {
+                    // etcd applies the write that exceeds its quota, and then returns the error. Granary rejects it first.
+                    using var connection = endpoint.Acquire();
+                    var isGranary = connection.Product.IsKnownAsGranary(token, call.Remaining, cancellationToken);
+                    call.Record(exception, mayBeApplied: !await isGranary.ConfigureAwait(false));
+                }
+
                 if (!PrepareRetry(call, exception, endpoint, token))
                 {
                     activity?.SetStatus(ActivityStatusCode.Error, exception.Status.Detail);

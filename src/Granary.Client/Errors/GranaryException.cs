@@ -6,6 +6,7 @@ namespace Granary.Client;
 public class GranaryException : Exception
 {
     internal const string TooManyRequests = "etcdserver: too many requests";
+    internal const string NoSpace = "etcdserver: mvcc: database space exceeded";
 
     /// <summary>Creates the exception.</summary>
     /// <param name="message">The error message. etcd's own errors start with <c>etcdserver:</c>.</param>
@@ -33,6 +34,9 @@ public class GranaryException : Exception
 
     /// <summary>Whether a rate limit or an overload has rejected the request.</summary>
     internal bool IsThrottled => Message == TooManyRequests;
+
+    /// <summary>Whether the store's quota or disk is full.</summary>
+    internal bool IsStoreFull => Message.StartsWith(NoSpace, StringComparison.Ordinal);
 
     // The properties are kept in Data, because Orleans' exception codec transmits Data but no fields.
     private protected void SetNumber(string property, long value) => Data[$"Granary.{property}"] = value;
