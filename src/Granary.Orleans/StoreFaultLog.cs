@@ -8,15 +8,14 @@ namespace Granary.Orleans;
 /// <summary>Logs the faults of the store that need an operator. Orleans retries some writes for minutes without logging why.</summary>
 internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
 {
-    public const string NoSpace = "etcdserver: mvcc: database space exceeded";
-
     private readonly MessageThrottle _fullStoreReports = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
     public static StoreFaultLog None { get; } = new(NullLogger<StoreFaultLog>.Instance);
 
     /// <summary>Names the setting. The server cannot, because etcd's clients compare its whole message.</summary>
     public static GranaryException WithRemedy(GranaryException full) => new(
-        $"{NoSpace}: delete data, or raise Granary:QuotaBackendBytes (--quota-backend-bytes), and check the free disk space",
+        $"{GranaryException.NoSpace}: delete data, or raise Granary:QuotaBackendBytes (--quota-backend-bytes), " +
+        "and check the free disk space",
         full.StatusCode,
         full.MayHaveHappened,
         full.InnerException);
@@ -28,11 +27,11 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
         {
             return await write;
         }
-        catch (GranaryException exception) when (exception.Message.StartsWith(NoSpace, StringComparison.Ordinal))
+        catch (GranaryException exception) when (exception.IsStoreFull)
         {
             if (_fullStoreReports.TryPass())
             {
-                LogFull(logger, NoSpace);
+                LogFull(logger, GranaryException.NoSpace);
             }
 
             throw WithRemedy(exception);

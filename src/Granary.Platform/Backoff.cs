@@ -1,12 +1,12 @@
-// Granary.Client and Granary.Orleans compile this file too, so that they depend on no part of the server.
-#if GRANARY_CLIENT || LINKED_SOURCE
+// Granary.Client compiles this file too, so that it depends on no part of the server.
+#if GRANARY_CLIENT
 namespace Granary.Client.Connections;
 #else
 namespace Granary.Platform;
 #endif
 
 /// <summary>The delays between the attempts of an operation, which double from the first up to the longest.</summary>
-#if GRANARY_CLIENT || LINKED_SOURCE
+#if GRANARY_CLIENT
 internal
 #else
 public

@@ -44,6 +44,8 @@ public sealed class FragmentTests
     /// <summary>A fake server whose only watch delivers these parts.</summary>
     private sealed class Parts(IReadOnlyList<WatchPart> parts) : ICalls
     {
+        public TimeSpan CallTimeout => Generous;
+
         public Task<TResponse> Invoke<TRequest, TResponse>(
             UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
             where TRequest : IMessage

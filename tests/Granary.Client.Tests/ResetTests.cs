@@ -52,6 +52,8 @@ public sealed class ResetTests
         public const long Revision = 10;
         public const ulong Cluster = 1;
 
+        public TimeSpan CallTimeout => Generous;
+
         public Task<TResponse> Invoke<TRequest, TResponse>(
             UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
             where TRequest : IMessage

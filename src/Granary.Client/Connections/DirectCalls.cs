@@ -26,7 +26,7 @@ internal abstract class DirectCalls : ICalls
 
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
-    protected TimeSpan CallTimeout { get; }
+    public TimeSpan CallTimeout { get; }
 
     public async Task<TResponse> Invoke<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)

@@ -15,7 +15,6 @@ internal sealed class GrpcCalls : ICalls
     private readonly Endpoints _endpoints;
     private readonly Tokens _tokens;
     private readonly GrpcStreams _streams;
-    private readonly TimeSpan _timeout;
     private readonly bool _failsFast;
     private readonly TimeProvider _time;
 
@@ -25,13 +24,15 @@ internal sealed class GrpcCalls : ICalls
         var source = TokenSource.Of(options, time);
         HasTokenSource = source is not null;
         Logger = options.LoggerFactory?.CreateLogger(Telemetry.Name) ?? NullLogger.Instance;
-        _timeout = options.CallTimeout;
+        CallTimeout = options.CallTimeout;
         _failsFast = options.FailsFast;
         _time = time;
         _tokens = new Tokens(options.UserName, options.Password, source, requiresAuthentication: _failsFast, time);
         _endpoints = new Endpoints(options.Endpoints, new ConnectionSettings(options, Logger), _tokens);
-        _streams = new GrpcStreams(_endpoints, _tokens, _timeout, _failsFast, time);
+        _streams = new GrpcStreams(_endpoints, _tokens, CallTimeout, _failsFast, time);
     }
+
+    public TimeSpan CallTimeout { get; }
 
     public bool HasTokenSource { get; }
 
@@ -41,13 +42,13 @@ internal sealed class GrpcCalls : ICalls
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse> =>
-        Call(method, request, affinity: null, atMost < _timeout ? atMost.Value : _timeout, cancellationToken);
+        Call(method, request, affinity: null, atMost < CallTimeout ? atMost.Value : CallTimeout, cancellationToken);
 
     public Task<TResponse> InvokePinned<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, Affinity affinity, TimeSpan? timeout,
         CancellationToken cancellationToken)
         where TRequest : IMessage
-        where TResponse : class, IMessage<TResponse> => Call(method, request, affinity, timeout ?? _timeout, cancellationToken);
+        where TResponse : class, IMessage<TResponse> => Call(method, request, affinity, timeout ?? CallTimeout, cancellationToken);
 
     public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>
         _streams.Watch(request, opened: null, cancellationToken);
@@ -148,7 +149,7 @@ internal sealed class GrpcCalls : ICalls
         }
 
         // A timeout that is longer than the client's is for the server's work, not for reaching the server.
-        return rule.Action == FailureAction.LeaveEndpoint && !_failsFast && call.CanRetry && call.Elapsed < _timeout;
+        return rule.Action == FailureAction.LeaveEndpoint && !_failsFast && call.CanRetry && call.Elapsed < CallTimeout;
     }
 
     // etcd can lose a request that a healthy member has forwarded, so a repeatable attempt leaves time for another one.

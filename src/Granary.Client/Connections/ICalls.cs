@@ -12,6 +12,9 @@ namespace Granary.Client.Connections;
 /// <remarks>Every method throws <see cref="GranaryException"/> on an error response or if no server responds.</remarks>
 internal interface ICalls : IDisposable
 {
+    /// <summary>The time that a unary call may take, with all its attempts.</summary>
+    TimeSpan CallTimeout { get; }
+
     /// <summary>Makes a unary call.</summary>
     /// <param name="method">The method to call.</param>
     /// <param name="request">The request.</param>

@@ -9,6 +9,8 @@ namespace Granary.Client;
 /// <summary>Translates the keys of calls. It changes only copies: callers reuse requests, and an in-process server responses.</summary>
 internal sealed class PrefixedCalls(ICalls calls, byte[] prefix) : ICalls
 {
+    public TimeSpan CallTimeout => calls.CallTimeout;
+
     public bool HasTokenSource => calls.HasTokenSource;
 
     public ILogger Logger => calls.Logger;

@@ -17,6 +17,8 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
 {
     private readonly SupervisedCalls _local = new(server);
 
+    public TimeSpan CallTimeout => server.Value.CallTimeout;
+
     public ILogger Logger => logger;
 
     public async Task<TResponse> Invoke<TRequest, TResponse>(
@@ -46,7 +48,7 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
             {
                 cancellationToken.ThrowIfCancellationRequested();
             }
-            catch (GranaryException full) when (full.Message == StoreFaultLog.NoSpace)
+            catch (GranaryException full) when (full.Message == GranaryException.NoSpace)
             {
                 throw StoreFaultLog.WithRemedy(full);
             }

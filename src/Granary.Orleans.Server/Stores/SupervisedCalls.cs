@@ -10,6 +10,8 @@ namespace Granary.Orleans.Server.Stores;
 /// <summary>The client's transport to whichever server runs in this process. Calls wait for a start or a restart.</summary>
 internal sealed class SupervisedCalls(Lazy<SupervisedServer> server) : ICalls
 {
+    public TimeSpan CallTimeout => server.Value.CallTimeout;
+
     public async Task<TResponse> Invoke<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage

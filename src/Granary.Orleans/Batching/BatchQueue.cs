@@ -7,29 +7,37 @@ namespace Granary.Orleans.Batching;
 /// <summary>Combines the requests that arrive while earlier calls are in flight. It is thread-safe.</summary>
 /// <remarks>
 /// <list type="number">
-/// <item>There is no timer. A request waits only while <see cref="MaxPartialCalls"/> calls are in flight, and its batch is not full.</item>
+/// <item>A request waits only while <see cref="MaxPartialCalls"/> calls are in flight, and its batch is not full.</item>
 /// <item>A batch has each key once, so its requests cannot affect each other.</item>
 /// <item>If the server rejects a batch, each request is sent alone, and gets its own outcome. An unknown outcome applies to all.</item>
-/// <item>A canceled request leaves its batch, unless that has been sent. A call is canceled when all its requests are.</item>
+/// <item>A request's timeout includes its wait for a batch.</item>
+/// <item>A request that is canceled or times out leaves its batch, unless that has been sent. A call ends with its last request.</item>
 /// </list>
 /// </remarks>
 /// <param name="sendOne">Sends a request by itself.</param>
 /// <param name="sendAll">Returns the results in the order of the requests.</param>
+/// <param name="callTimeout">Returns the timeout that each of those calls has by itself.</param>
+/// <param name="time">Measures that timeout.</param>
 internal sealed class BatchQueue<TRequest, TResult>(
     Func<TRequest, CancellationToken, Task<TResult>> sendOne,
-    Func<IEnumerable<TRequest>, CancellationToken, Task<IEnumerable<TResult>>> sendAll)
+    Func<IEnumerable<TRequest>, CancellationToken, Task<IEnumerable<TResult>>> sendAll,
+    Func<TimeSpan> callTimeout,
+    TimeProvider time)
 {
     // With two, the server works on one batch while the client handles the other.
     private const int MaxPartialCalls = 2;
 
     private readonly Lock _gate = new();
-    private Dictionary<Bytes, Pending> _waiting = [];
+    private Dictionary<Bytes, WaitingRequest<TRequest, TResult>> _waiting = [];
     private int _waitingBytes;
     private int _calls;
 
     // These are within the servers' default limits, and shrink if a server has lower ones.
     private volatile int _maxRequests = 64;
     private volatile int _maxBytes = 256 << 10;
+
+    /// <summary>Whether the requests are writes, whose outcome is unknown if they time out after they were sent.</summary>
+    public bool HasWrites { get; init; }
 
     public Task<TResult> Run(TRequest request, Bytes key, int bytes, CancellationToken cancellationToken)
     {
@@ -44,10 +52,10 @@ internal sealed class BatchQueue<TRequest, TResult>(
                     SendWaiting();
                 }
 
-                var pending = new Pending(request, Activity.Current, cancellationToken);
+                var pending = new WaitingRequest<TRequest, TResult>(request, HasWrites);
                 _waiting.Add(key, pending);
                 _waitingBytes += bytes;
-                return pending.Task.WaitAsync(cancellationToken);
+                return pending.Wait(callTimeout(), time, cancellationToken);
             }
 
             // Requests that never wait are not counted, or a stream of them would keep the others waiting.
@@ -92,9 +100,9 @@ internal sealed class BatchQueue<TRequest, TResult>(
         ThreadPool.UnsafeQueueUserWorkItem(state => _ = Send(batch, bytes), state: null);
     }
 
-    private async Task Send(IEnumerable<Pending> waiting, int bytes)
+    private async Task Send(IEnumerable<WaitingRequest<TRequest, TResult>> waiting, int bytes)
     {
-        var batch = waiting.Where(static pending => !pending.CancellationToken.IsCancellationRequested).ToList();
+        var batch = waiting.Where(static pending => pending.TryMarkSent()).ToList();
         try
         {
             if (batch.Count < 2 || !await TrySendTogether(batch, bytes))
@@ -113,16 +121,16 @@ internal sealed class BatchQueue<TRequest, TResult>(
     }
 
     // Returns false if the batch has had no effect, for a reason that may be one request's alone.
-    private async Task<bool> TrySendTogether(List<Pending> batch, int bytes)
+    private async Task<bool> TrySendTogether(List<WaitingRequest<TRequest, TResult>> batch, int bytes)
     {
-        using var cancellation = new SharedCancellation(batch.ConvertAll(static pending => pending.CancellationToken));
+        using var cancellation = new SharedCancellation(batch.ConvertAll(static pending => pending.Abandoned));
         using var span = BatchSpans.Start(batch.Select(static pending => pending.Trace));
         try
         {
             var results = await sendAll(batch.Select(static pending => pending.Request), cancellation.Token);
             foreach (var (pending, result) in batch.Zip(results))
             {
-                pending.SetResult(result);
+                pending.Complete(result);
             }
 
             return true;
@@ -143,30 +151,16 @@ internal sealed class BatchQueue<TRequest, TResult>(
         }
     }
 
-    private async Task SendAlone(Pending pending)
+    private async Task SendAlone(WaitingRequest<TRequest, TResult> pending)
     {
         try
         {
             Activity.Current = pending.Trace is { IsStopped: false } trace ? trace : null;
-            pending.SetResult(await sendOne(pending.Request, pending.CancellationToken));
+            pending.Complete(await sendOne(pending.Request, pending.Abandoned));
         }
         catch (Exception exception)
         {
             pending.Fail(exception);
         }
-    }
-
-    private sealed class Pending(TRequest request, Activity? trace, CancellationToken cancellationToken)
-        : TaskCompletionSource<TResult>(TaskCreationOptions.RunContinuationsAsynchronously)
-    {
-        public TRequest Request => request;
-
-        public Activity? Trace => trace;
-
-        public CancellationToken CancellationToken => cancellationToken;
-
-        // A caller that has canceled would not observe the exception.
-        public void Fail(Exception exception) =>
-            _ = cancellationToken.IsCancellationRequested ? TrySetCanceled(cancellationToken) : TrySetException(exception);
     }
 }

@@ -4,20 +4,25 @@ using Granary.Client;
 namespace Granary.Orleans.Batching;
 
 /// <summary>Sends the concurrent reads and writes of all providers as a few txns. It is thread-safe.</summary>
-/// <remarks>Reads have txns of their own, which need no flush, and which the client can retry.</remarks>
+/// <remarks>
+/// Reads have txns of their own, which need no flush, and which the client can retry. So have deletions, which must succeed on a full
+/// store: a full etcd may or may not have applied a txn with a put, so its parts cannot be sent again.
+/// </remarks>
 internal sealed class StoreBatcher
 {
     private static readonly ConditionalWeakTable<IGranaryClient, StoreBatcher> OfClients = [];
 
     private readonly IGranaryClient _client;
     private readonly BatchQueue<Bytes, KeyValue?> _reads;
-    private readonly BatchQueue<StoreWrite, TxnResult> _writes;
+    private readonly BatchQueue<StoreWrite, TxnResult> _puts;
+    private readonly BatchQueue<StoreWrite, TxnResult> _deletions;
 
     private StoreBatcher(IGranaryClient client)
     {
         _client = client;
-        _reads = new BatchQueue<Bytes, KeyValue?>(client.GetAsync, GetAll);
-        _writes = new BatchQueue<StoreWrite, TxnResult>(WriteOne, WriteAll);
+        _reads = new BatchQueue<Bytes, KeyValue?>(client.GetAsync, GetAll, CallTimeout, TimeProvider.System);
+        _puts = new BatchQueue<StoreWrite, TxnResult>(WriteOne, WriteAll, CallTimeout, TimeProvider.System) { HasWrites = true };
+        _deletions = new BatchQueue<StoreWrite, TxnResult>(WriteOne, WriteAll, CallTimeout, TimeProvider.System) { HasWrites = true };
     }
 
     public static StoreBatcher Of(IGranaryClient client) => OfClients.GetValue(client, static client => new StoreBatcher(client));
@@ -26,7 +31,10 @@ internal sealed class StoreBatcher
     public Task<KeyValue?> Get(Bytes key, CancellationToken cancellationToken) => _reads.Run(key, key, key.Length, cancellationToken);
 
     public Task<TxnResult> Write(StoreWrite write, CancellationToken cancellationToken) =>
-        _writes.Run(write, write.Key, write.EstimatedBytes, cancellationToken);
+        (write.HasPut ? _puts : _deletions).Run(write, write.Key, write.EstimatedBytes, cancellationToken);
+
+    // Through a txn, it is known for an application's own wrapper of a client too.
+    private TimeSpan CallTimeout() => _client.Txn().Calls.CallTimeout;
 
     private async Task<IEnumerable<KeyValue?>> GetAll(IEnumerable<Bytes> keys, CancellationToken cancellationToken)
     {
@@ -42,7 +50,7 @@ internal sealed class StoreBatcher
         var parts = writes.Select(static write => write is { If: [], Then: [var only] } ? only : Op.Txn(write.If, write.Then, write.Else));
 
         // etcd's quota overlooks nested puts, but not one in the branch that never runs.
-        var charged = writes.Where(static write => write.ValueBytes > 0).Take(1).Select(static write => Op.Put(write.Key, default));
+        var charged = writes.Take(1).Where(static write => write.HasPut).Select(static write => Op.Put(write.Key, default));
         var written = await _client.Txn().Then([.. parts]).Else([.. charged]).CommitAsync(cancellationToken);
         return written.Results.Select(part => new TxnResult(written.Revision, part.Txn?.HasSucceeded ?? true, part.Txn?.Results ?? [part]));
     }

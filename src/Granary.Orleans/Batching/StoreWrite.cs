@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Protos;
 
 namespace Granary.Orleans.Batching;
 
@@ -20,5 +21,13 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
 
     public int EstimatedBytes => ValueBytes + ((If.Length + Then.Length + Else.Length) * (Key.Length + BytesPerOperation));
 
+    /// <summary>Whether a branch has a put, for which a full store rejects the whole txn.</summary>
+    public bool HasPut => Array.Exists(Then, Puts) || Array.Exists(Else, Puts);
+
     public static StoreWrite Put(Bytes key, Bytes value) => new(key, value.Length, Op.Put(key, value));
+
+    private static bool Puts(Operation operation) => Puts(operation.Request);
+
+    private static bool Puts(RequestOp request) =>
+        request.RequestPut is not null || (request.RequestTxn is { } txn && (txn.Success.Any(Puts) || txn.Failure.Any(Puts)));
 }

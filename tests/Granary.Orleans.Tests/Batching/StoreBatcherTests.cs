@@ -1,12 +1,17 @@
 using System.Diagnostics;
 using Granary.Orleans.Batching;
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Orleans.Tests.Batching;
 
 /// <summary>Operations that share a txn have the outcomes that they would have alone.</summary>
 public sealed class StoreBatcherTests(BothServers servers)
 {
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly FakeTimeProvider _time = new();
+
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
@@ -58,22 +63,10 @@ public sealed class StoreBatcherTests(BothServers servers)
     }
 
     [Fact]
-    [Needs(Need.Etcd)]
-    public async Task A_full_etcd_rejects_the_writes_of_a_batch_too()
-    {
-        await using var server = await Server.Start(Product.Etcd, Cancellation, "--quota-backend-bytes=1");
-        await using var client = new GranaryClient(server.Address);
-
-        var writes = Enumerable.Range(0, 50).Select(key => Create(StoreBatcher.Of(client), $"{key}")).ToList();
-
-        await Task.WhenAll(writes.Select(static write => Assert.ThrowsAsync<GranaryException>(() => write)));
-    }
-
-    [Fact]
     public void A_small_request_does_not_wait_for_large_ones()
     {
         var busy = new TaskCompletionSource<int>();
-        var queue = new BatchQueue<int, int>((size, _) => size > 1 ? busy.Task : Task.FromResult(0), (_, _) => throw new IOException());
+        var queue = Queue<int>((size, _) => size > 1 ? busy.Task : Task.FromResult(0), (_, _) => throw new IOException());
 
         var calls = ((int[])[1 << 20, 2 << 20, 1]).Select(size => queue.Run(size, $"{size}", size, Cancellation)).ToList();
 
@@ -85,7 +78,7 @@ public sealed class StoreBatcherTests(BothServers servers)
     {
         var busy = new TaskCompletionSource<int>();
         var sent = new TaskCompletionSource<(int[] Requests, CancellationToken Token)>();
-        var queue = new BatchQueue<int, int>((_, _) => busy.Task, async (requests, token) =>
+        var queue = Queue<int>((_, _) => busy.Task, async (requests, token) =>
         {
             sent.SetResult(([.. requests], token));
             await Task.Delay(Timeout.Infinite, token);
@@ -106,10 +99,51 @@ public sealed class StoreBatcherTests(BothServers servers)
     }
 
     [Fact]
+    public async Task A_write_that_times_out_before_its_batch_is_sent_has_not_happened()
+    {
+        var busy = new TaskCompletionSource<int>();
+        var queue = Queue<int>((_, _) => busy.Task, static (requests, _) => Task.FromResult(requests.Select(_ => requests.Count())));
+        var early = Enumerable.Range(0, 3).Select(index => queue.Run(index, $"{index}", bytes: 1, Cancellation)).ToList();
+        _time.Advance(CallTimeout / 2);
+        var late = Enumerable.Range(3, 2).Select(index => queue.Run(index, $"{index}", bytes: 1, Cancellation)).ToList();
+
+        _time.Advance(CallTimeout / 2);
+
+        var failure = await Assert.ThrowsAsync<GranaryException>(() => early[2].WaitAsync(Generous, Cancellation));
+        Assert.Equal((StatusCode.DeadlineExceeded, false), (failure.StatusCode, failure.MayHaveHappened));
+        busy.SetResult(0);
+        var batchSizes = await Task.WhenAll(late);
+        Assert.Equal([2, 2], batchSizes);
+    }
+
+    [Fact]
+    public async Task A_write_that_has_waited_for_its_batch_has_only_the_rest_of_its_timeout()
+    {
+        var busy = new TaskCompletionSource<int>();
+        var sent = new TaskCompletionSource<CancellationToken>();
+        var queue = Queue<int>((_, _) => busy.Task, async (_, token) =>
+        {
+            sent.SetResult(token);
+            await Task.Delay(Timeout.Infinite, token);
+            return [];
+        });
+        var calls = Enumerable.Range(0, 4).Select(index => queue.Run(index, $"{index}", bytes: 1, Cancellation)).ToList();
+        _time.Advance(CallTimeout * 0.9);
+        busy.SetResult(0);
+        var batchToken = await sent.Task.WaitAsync(Generous, Cancellation);
+
+        _time.Advance(CallTimeout * 0.1);
+
+        var failure = await Assert.ThrowsAsync<GranaryException>(() => calls[3].WaitAsync(Generous, Cancellation));
+        Assert.Equal((StatusCode.DeadlineExceeded, true), (failure.StatusCode, failure.MayHaveHappened));
+        Assert.True(batchToken.IsCancellationRequested);
+    }
+
+    [Fact]
     public async Task The_trace_of_each_request_leads_to_the_call_of_its_batch()
     {
         var busy = new TaskCompletionSource<Activity?>();
-        var queue = new BatchQueue<int, Activity?>(
+        var queue = Queue<Activity?>(
             (_, _) => busy.Task, static (requests, _) => Task.FromResult(Enumerable.Repeat(Activity.Current, requests.Count())));
         var traces = Enumerable.Range(0, 4).Select(static _ => ActivityTraceId.CreateRandom()).ToList();
         Activity? linking = null;
@@ -200,4 +234,8 @@ public sealed class StoreBatcherTests(BothServers servers)
 
     private static Task<TxnResult> Create(StoreBatcher batcher, string key) =>
         batcher.Write(StoreWrite.Put(key, new byte[600]) with { If = [When.IsMissing(key)] }, Cancellation);
+
+    private BatchQueue<int, T> Queue<T>(
+        Func<int, CancellationToken, Task<T>> sendOne, Func<IEnumerable<int>, CancellationToken, Task<IEnumerable<T>>> sendAll) =>
+        new(sendOne, sendAll, static () => CallTimeout, _time) { HasWrites = true };
 }
