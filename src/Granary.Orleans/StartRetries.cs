@@ -13,6 +13,15 @@ internal static partial class StartRetries
 
     public static bool IsOutage(GranaryException failure) => failure.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
 
+    /// <summary>For a step that writes. A rate limit passes, and a stored alarm is disarmed shortly after the start.</summary>
+    public static bool IsOutageOrShortage(GranaryException failure) =>
+        IsOutage(failure) || failure.StatusCode == StatusCode.ResourceExhausted;
+
+    /// <summary>Repeats an idempotent step after each failure that may pass, until the start is canceled.</summary>
+    public static Task<T> Run<T>(
+        Func<Task<T>> step, Predicate<GranaryException> mayPass, ILogger logger, CancellationToken cancellationToken) =>
+        Run(step, mayPass, TimeSpan.MaxValue, logger, cancellationToken);
+
     /// <summary>Repeats an idempotent step after each failure that may pass, until the time is up.</summary>
     public static Task<T> Run<T>(
         Func<Task<T>> step, Predicate<GranaryException> mayPass, TimeSpan retryTime, ILogger logger, CancellationToken cancellationToken)

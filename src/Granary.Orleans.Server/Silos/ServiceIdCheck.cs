@@ -1,7 +1,6 @@
 using Granary.Client;
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Storage;
-using Granary.Platform;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 
@@ -19,7 +18,6 @@ internal sealed partial class ServiceIdCheck(
     // Each ClusterId that was ever used has a folder too.
     private const int MaxFolders = 200;
 
-    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
     private static readonly RangeOptions FirstKey = new() { Limit = 1, KeysOnly = true };
 
     private string Own => cluster.Value.ServiceId;
@@ -49,7 +47,7 @@ internal sealed partial class ServiceIdCheck(
 
     private async Task RefuseStateOfGranaryHost(CancellationToken cancellationToken)
     {
-        if (await Delays.Retry<bool, GranaryException>(IsHidden, static error => error.IsTransient, TimeProvider.System, cancellationToken))
+        if (await StartRetries.Run(IsHidden, static error => error.IsTransient, logger, cancellationToken))
         {
             throw new OrleansConfigurationException(
                 $"The store has the grain state of GranaryHost. Set Orleans:ServiceId to \"{ServiceIdOfGranaryHost}\" to keep using it, " +

@@ -1,7 +1,6 @@
 using Granary.Client;
 using Granary.Orleans.Clustering;
 using Granary.Orleans.Server.Deployments;
-using Granary.Platform;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 
@@ -12,8 +11,6 @@ internal sealed partial class SiloAdmission(
     Deployment deployment, IGranaryClient client, IOptions<ClusterOptions> cluster, ILocalSiloDetails silo, ILogger<SiloAdmission> logger,
     IMembershipTable table) : ILifecycleParticipant<ISiloLifecycle>
 {
-    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
-
     public static void AddTo(IServiceCollection services) => services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloAdmission>();
 
     public void Participate(ISiloLifecycle lifecycle)
@@ -21,7 +18,7 @@ internal sealed partial class SiloAdmission(
         if (deployment is { Server.HasDataDirectory: true, IsTestCluster: false })
         {
             lifecycle.Subscribe(nameof(SiloAdmission), ServiceLifecycleStage.RuntimeInitialize, token =>
-                Delays.Retry<bool, GranaryException>(() => Prepare(token), IsRetried, TimeProvider.System, token));
+                StartRetries.Run(() => Prepare(token), StartRetries.IsOutageOrShortage, logger, token));
         }
     }
 
@@ -31,16 +28,6 @@ internal sealed partial class SiloAdmission(
         "The silos find each other by {Table}. Grains lose state unless exactly the silos of one cluster share this store. " +
         "To ensure that, remove UseLocalhostClustering() or the like.")]
     private static partial void LogOtherTable(ILogger logger, string table);
-
-    [LoggerMessage(2, LogLevel.Warning, "The silo waits for its store: {Reason}")]
-    private static partial void LogWaiting(ILogger logger, string reason);
-
-    // A stored alarm is disarmed shortly after the start.
-    private bool IsRetried(GranaryException failure)
-    {
-        LogWaiting(logger, failure.Message);
-        return failure.IsTransient || failure.StatusCode == Grpc.Core.StatusCode.ResourceExhausted;
-    }
 
     private async Task<bool> Prepare(CancellationToken cancellationToken)
     {

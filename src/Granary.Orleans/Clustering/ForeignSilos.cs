@@ -1,5 +1,4 @@
 using Granary.Client;
-using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -52,8 +51,8 @@ internal sealed partial class ForeignSilos(
         if (table is GranaryMembershipTable)
         {
             // By this stage the silo can send messages, and has not yet learned of any other silo.
-            observer.Subscribe(nameof(ForeignSilos), ServiceLifecycleStage.RuntimeStorageServices, token =>
-                StartRetries.Run(() => RetireAll(token), MayPass, membership.Value.MaxJoinAttemptTime, logger, token));
+            observer.Subscribe(nameof(ForeignSilos), ServiceLifecycleStage.RuntimeStorageServices, token => StartRetries.Run(
+                () => RetireAll(token), StartRetries.IsOutageOrShortage, membership.Value.MaxJoinAttemptTime, logger, token));
         }
     }
 
@@ -62,9 +61,6 @@ internal sealed partial class ForeignSilos(
         LogLevel.Warning,
         "This store is a copy, or was restored. Its membership table lists silos of the original, which this silo does not join: {Silos}")]
     private static partial void LogForeign(ILogger logger, List<SiloAddress> silos);
-
-    private static bool MayPass(GranaryException failure) =>
-        StartRetries.IsOutage(failure) || failure.StatusCode == StatusCode.ResourceExhausted;
 
     private async Task<bool> RetireAll(CancellationToken cancellationToken)
     {
