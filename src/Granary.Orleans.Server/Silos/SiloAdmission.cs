@@ -54,9 +54,9 @@ internal sealed partial class SiloAdmission(
 
         var keys = new MembershipKeys(cluster.Value.ClusterId);
         var read = await client.RangeAsync(keys.All, cancellationToken: cancellationToken);
-        foreach (var last in read.KeyValues.Where(keyValue => keys.MemberOf(keyValue.Key) is not null))
+        foreach (var last in new ListedSilos(keys, read.KeyValues).SiloOfMember.Values)
         {
-            await table.Retire(SiloAddress.FromParsableString(last.Value.ToString()), silo.SiloAddress, cancellationToken);
+            await table.Retire(last, silo.SiloAddress, cancellationToken);
         }
     }
 

@@ -10,7 +10,6 @@ internal sealed class ListedSilos
 
     public ListedSilos(MembershipKeys keys, IEnumerable<KeyValue> keyValues)
     {
-        Dictionary<ulong, SiloAddress> siloOfMember = [];
         foreach (var keyValue in keyValues)
         {
             if (keys.SiloOf(keyValue.Key) is { } silo)
@@ -27,11 +26,11 @@ internal sealed class ListedSilos
             }
             else if (keys.MemberOf(keyValue.Key) is { } member)
             {
-                siloOfMember[member] = SiloAddress.FromParsableString(keyValue.Value.ToString());
+                SiloOfMember[member] = SiloAddress.FromParsableString(keyValue.Value.ToString());
             }
         }
 
-        MembersOfLive = [.. siloOfMember.Where(member => Live.Contains(member.Value)).Select(static member => member.Key)];
+        MembersOfLive = [.. SiloOfMember.Where(member => Live.Contains(member.Value)).Select(static member => member.Key)];
     }
 
     /// <summary>The silos whose rows are not dead.</summary>
@@ -39,7 +38,10 @@ internal sealed class ListedSilos
 
     public Dictionary<SiloAddress, SiloOrigin> Origins { get; } = [];
 
-    /// <summary>The members of the store whose processes have those silos.</summary>
+    /// <summary>The last silo that ran in the process of each member of the store.</summary>
+    public Dictionary<ulong, SiloAddress> SiloOfMember { get; } = [];
+
+    /// <summary>The members of the store whose processes have live silos.</summary>
     public HashSet<ulong> MembersOfLive { get; }
 
     public IEnumerable<SiloAddress> OriginsWithoutRow(DateTime startedBefore) =>
