@@ -67,7 +67,7 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
 
     private TimeSpan RemainderOf(TimeSpan? atMost, long start)
     {
-        var timeout = atMost < server.Value.CallTimeout ? atMost.Value : server.Value.CallTimeout;
+        var timeout = atMost < CallTimeout ? atMost.Value : CallTimeout;
         var remainder = timeout - Stopwatch.GetElapsedTime(start);
         return remainder > TimeSpan.Zero ? remainder : TimeSpan.Zero;
     }

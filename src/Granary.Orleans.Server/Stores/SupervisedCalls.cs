@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Granary.Client;
@@ -8,6 +9,7 @@ using Grpc.Core;
 namespace Granary.Orleans.Server.Stores;
 
 /// <summary>The client's transport to whichever server runs in this process. Calls wait for a start or a restart.</summary>
+/// <remarks><see cref="RoutedCalls"/> has already limited the timeout of a call.</remarks>
 internal sealed class SupervisedCalls(Lazy<SupervisedServer> server) : ICalls
 {
     public TimeSpan CallTimeout => server.Value.CallTimeout;
@@ -19,8 +21,10 @@ internal sealed class SupervisedCalls(Lazy<SupervisedServer> server) : ICalls
     {
         // The store's silo would take the calling grain for one of its own.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        using var use = await Use(atMost, cancellationToken);
-        return await use.Run.Calls.Invoke(method, request, cancellationToken, atMost);
+        var timeout = atMost ?? CallTimeout;
+        var start = Stopwatch.GetTimestamp();
+        using var use = await Use(timeout, cancellationToken);
+        return await use.Run.Calls.Invoke(method, request, cancellationToken, timeout - Stopwatch.GetElapsedTime(start));
     }
 
     public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>
@@ -38,7 +42,7 @@ internal sealed class SupervisedCalls(Lazy<SupervisedServer> server) : ICalls
     private async IAsyncEnumerable<T> Stream<T>(
         Func<ICalls, IAsyncEnumerable<T>> open, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var use = await Use(atMost: null, cancellationToken).ConfigureAwait(false);
+        var use = await Use(CallTimeout, cancellationToken).ConfigureAwait(false);
         var hasStarted = false;
         try
         {
@@ -63,12 +67,11 @@ internal sealed class SupervisedCalls(Lazy<SupervisedServer> server) : ICalls
         }
     }
 
-    private async ValueTask<ServerRun.Use> Use(TimeSpan? atMost, CancellationToken cancellationToken)
+    private async ValueTask<ServerRun.Use> Use(TimeSpan timeout, CancellationToken cancellationToken)
     {
         var supervised = server.Value;
         try
         {
-            var timeout = atMost < supervised.CallTimeout ? atMost.Value : supervised.CallTimeout;
             if (await supervised.TryUse(timeout, cancellationToken).ConfigureAwait(false) is { } use)
             {
                 return use;
