@@ -13,7 +13,6 @@ internal sealed class SupervisedServer : IAsyncDisposable
     private readonly TaskCompletionSource _draining = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ILogger _logger;
     private volatile TaskCompletionSource<ServerRun> _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile ServerRun? _running;
     private volatile Exception? _failure;
 
     public SupervisedServer(ServerOptions options, OuterHost outer, TimeSpan callTimeout)
@@ -33,10 +32,10 @@ internal sealed class SupervisedServer : IAsyncDisposable
     /// <summary>Completes with the failure that has ended the server for good, or with null after a stop.</summary>
     public Task<Exception?> Ended { get; }
 
-    public bool IsRunning => _running is not null;
+    public bool IsRunning => _current.Task.IsCompleted;
 
     /// <summary>Keeps the running server open until the result is disposed of. Returns null if none is running.</summary>
-    public ServerRun.Use? TryUseNow() => _running?.TryUse();
+    public ServerRun.Use? TryUseNow() => _current.Task is { IsCompleted: true } current ? current.Result.TryUse() : null;
 
     /// <summary>Waits until a server runs, and keeps it open until the result is disposed of. Returns null if none will.</summary>
     public async ValueTask<ServerRun.Use?> TryUse(TimeSpan timeout, CancellationToken cancellationToken)
@@ -122,7 +121,6 @@ internal sealed class SupervisedServer : IAsyncDisposable
     {
         await using var server = started;
         using var run = new ServerRun(server, CallTimeout);
-        _running = run;
         _current.SetResult(run);
         Task ended = server.Failed.WaitAsync(_stopping.Token);
         if (await Task.WhenAny(ended, _draining.Task) != ended)
@@ -131,7 +129,6 @@ internal sealed class SupervisedServer : IAsyncDisposable
             await ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        _running = null;
         _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
         await run.End();
         if (_stopping.IsCancellationRequested || server is { NeedsRestart: true, FailedService: null })
