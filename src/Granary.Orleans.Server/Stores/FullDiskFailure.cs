@@ -25,7 +25,7 @@ internal sealed partial class FullDiskFailure(string directory, string reason, I
         var failure = new FullDiskFailure(directory, reason, logger);
 
         // The space may have been freed since the failure.
-        var logFailure = run.Services.GetRequiredService<ICommitLog>().Failure;
+        var logFailure = run.Services.GetRequiredService<ICommitLog>().FailureCause;
         var isOfSpace = logFailure is not null && (StoreFullException.IsCauseOf(logFailure) || !failure.HasSpace);
         return isAmongOthers && isOfSpace ? failure : null;
     }

@@ -106,7 +106,8 @@ internal sealed partial class ReplicaFetcher(
         }
         catch (Exception exception) when (exception is InvalidDataException or IOException)
         {
-            throw new EngineFailedException($"a snapshot could not be loaded, which the next start tries again: {exception.Message}");
+            throw new EngineFailedException(
+                $"a snapshot could not be loaded, which the next start tries again: {exception.Message}", exception);
         }
     }
 

@@ -73,7 +73,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TimeProvider _time;
     private readonly bool _flushesAtClose;
-    private volatile string? _failure;
+    private volatile Exception? _failure;
     private bool _isClosed;
 
     private CommitLog(IRecordLog records, Replica replica, CommitLogOptions options, ILogger logger)
@@ -96,7 +96,9 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     public long Term => _replica.State.Term;
 
-    public string? Failure => _failure;
+    public string? Failure => _failure?.Message;
+
+    public Exception? FailureCause => _failure;
 
     public Task Failed => _failed.Task;
 
@@ -274,7 +276,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     private void FailPermanently(List<PendingRecord> group, Exception exception)
     {
-        _failure = exception.Message;
+        _failure = exception;
         var rejection = _records.TermEnded.IsCancellationRequested ? EtcdError.LeaderChanged : EtcdError.Stopped;
         _waiting.Close(rejection);
 

@@ -11,7 +11,10 @@ public interface ICommitLog
     long Term { get; }
 
     /// <summary>The reason why the log has failed permanently, or null.</summary>
-    string? Failure { get; }
+    string? Failure => FailureCause?.Message;
+
+    /// <summary>The exception with which the log has failed permanently, or null.</summary>
+    Exception? FailureCause { get; }
 
     /// <summary>Completes when the log has failed permanently. The process is then unusable and must exit.</summary>
     Task Failed { get; }

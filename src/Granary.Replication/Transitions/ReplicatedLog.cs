@@ -12,7 +12,7 @@ internal sealed class ReplicatedLog(RoleLoop roles, Replica replica, Func<DiskCa
 {
     public long Term => replica.State.Term;
 
-    public string? Failure => roles.Failure;
+    public Exception? FailureCause => roles.Failure;
 
     public Task Failed => roles.Failed;
 

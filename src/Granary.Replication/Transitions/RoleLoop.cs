@@ -32,7 +32,7 @@ public sealed partial class RoleLoop : IDisposable
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Thread? _thread;
     private volatile CommitLog? _leading;
-    private volatile string? _failure;
+    private volatile Exception? _failure;
 
     /// <summary>Creates the member as a follower. Its replica accepts records from now on.</summary>
     /// <param name="engine">The cluster's engine.</param>
@@ -82,7 +82,7 @@ public sealed partial class RoleLoop : IDisposable
     /// <summary>The commit log of this member's term; null while it is not the leader.</summary>
     internal CommitLog? Leading => _leading;
 
-    internal string? Failure => _failure;
+    internal Exception? Failure => _failure;
 
     internal Task Failed => _failed.Task;
 
@@ -145,19 +145,19 @@ public sealed partial class RoleLoop : IDisposable
         catch (ReplicaTooOldException exception) when (OnOutdated is not null)
         {
             OnOutdated(exception.Message);
-            Fail(exception.Message);
+            Fail(exception);
         }
         catch (Exception exception)
         {
             // Only an unexpected exception needs its stack trace.
             LogFailed(_loggers.CreateLogger<RoleLoop>(), exception is EngineFailedException ? null : exception, exception.Message);
-            Fail(exception.Message);
+            Fail(exception);
         }
     }
 
-    private void Fail(string reason)
+    private void Fail(Exception cause)
     {
-        _failure = reason;
+        _failure = cause;
         _known.End();
         _failed.TrySetResult();
     }
@@ -203,9 +203,9 @@ public sealed partial class RoleLoop : IDisposable
         log.EndTerm();
         watchdog.Dispose();
         _known.End();
-        if (log.Failure is { } failure && !term.IsDeposed)
+        if (log.FailureCause is { } failure && !term.IsDeposed)
         {
-            throw new EngineFailedException(term.LostReason ?? failure);
+            throw new EngineFailedException(term.LostReason ?? failure.Message, failure);
         }
 
         // Resign immediately, because the followers are waiting.

@@ -12,7 +12,7 @@ public sealed class StandaloneLog(CommitLog own) : ICommitLog
 
     public long Term => _current.Term;
 
-    public string? Failure => _current.Failure;
+    public Exception? FailureCause => _current.FailureCause;
 
     public Task Failed => _current.Failed;
 

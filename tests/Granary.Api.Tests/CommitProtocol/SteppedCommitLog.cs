@@ -20,7 +20,7 @@ internal sealed class SteppedCommitLog(Scheduler scheduler, Replica replica, Pre
 
     public long Term => replica.State.Term;
 
-    public string? Failure => null;
+    public Exception? FailureCause => null;
 
     public Task Failed => throw new NotSupportedException();
 

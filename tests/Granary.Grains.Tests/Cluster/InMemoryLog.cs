@@ -20,7 +20,7 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
 
     public long Term => AppliedLog.Founding.Term;
 
-    public string? Failure => null;
+    public Exception? FailureCause => null;
 
     public Task Failed { get; } = new TaskCompletionSource().Task;
 

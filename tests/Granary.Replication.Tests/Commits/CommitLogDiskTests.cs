@@ -183,6 +183,22 @@ public sealed class CommitLogDiskTests : CommitLogTest
     }
 
     [Fact]
+    public async Task A_log_that_stops_with_a_record_that_it_cannot_apply_keeps_the_cause()
+    {
+        var log = Open(new FaultyFiles((_, _) => false));
+        Store.IsFull = true;
+        var put = log.Append(Puts(1));
+        await Eventually.Holds(
+            "the apply fails", () => Task.FromResult(Store.Refusals > 0), Generous, TestContext.Current.CancellationToken);
+
+        log.Dispose();
+
+        await Assert.ThrowsAsync<EtcdException>(() => put);
+        Assert.True(StoreFullException.IsCauseOf(log.FailureCause), log.Failure);
+        Store.IsFull = false;
+    }
+
+    [Fact]
     public void A_store_that_is_full_at_the_start_of_a_term_ends_the_term()
     {
         Store.IsFull = true;

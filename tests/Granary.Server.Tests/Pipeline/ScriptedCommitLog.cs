@@ -12,7 +12,7 @@ internal sealed class ScriptedCommitLog(ICommitLog real) : ICommitLog
 
     public long Term => real.Term;
 
-    public string? Failure => real.Failure;
+    public Exception? FailureCause => real.FailureCause;
 
     public Task Failed => real.Failed;
 
