@@ -101,6 +101,8 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     public void StartUpkeep(Func<bool> mayUseBlobFiles)
     {
         _upkeep?.Dispose();
+
+        // A store that serves must have its ballast. The upkeep starts a second later, and restores it when space returns.
         _ballast?.Restore();
         _store!.HasSpaceFor = space.HasSpaceToRewrite;
         var logger = loggers.CreateLogger<StoreUpkeep>();
