@@ -94,7 +94,7 @@ internal sealed partial class ClusterGrowth(
             GatewayPort.Of(options, peer);
             PeerEndpoint.MustBeFree(options);
             SiloTls.Load(options.ListenPeerUrls[0], options, NullLoggerFactory.Instance);
-            var logError = storage.Log.Failure ?? storage.Log.NoSpaceReason;
+            var logError = storage.Log.FailureCause?.Message ?? storage.Log.NoSpaceReason;
             if (logError is not null)
             {
                 throw new SettingsException(logError);
@@ -157,7 +157,7 @@ internal sealed partial class ClusterGrowth(
     private void CloseLog()
     {
         storage.Log.CloseOwn();
-        if (storage.Log.Failure is not null)
+        if (storage.Log.FailureCause is not null)
         {
             throw new EtcdException(EtcdError.Stopped);
         }
