@@ -1,4 +1,5 @@
-# Runs the full tier, and many new scenarios of the nemesis, every night. A failure names its seed, and the logs are uploaded.
+# Runs the full tier, many new scenarios of the nemesis, and the tests with the newest Orleans, every night.
+# A failure names its seed, and the logs are uploaded.
 # This workflow has been checked with actionlint, but has not been run.
 name: Nightly
 
@@ -16,8 +17,9 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { name: all, options: '', scenarios: '' }
-          - { name: nemesis, options: --only Nemesis, scenarios: '150' }
+          - { name: all, command: tests/run --full, scenarios: '' }
+          - { name: nemesis, command: tests/run --full --only Nemesis, scenarios: '150' }
+          - { name: orleans, command: tests/orleans-version newest, scenarios: '' }
     runs-on: ubuntu-24.04
     container:
       # The scripts install Debian's packages, and the nemesis mounts file systems.
@@ -41,7 +43,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: tests/run --full ${{ matrix.options }}
+      - run: ${{ matrix.command }}
       - if: failure()
         uses: actions/upload-artifact@v6
         with:

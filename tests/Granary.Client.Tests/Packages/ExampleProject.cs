@@ -102,9 +102,12 @@ internal sealed class ExampleProject : IDisposable
         }
 
         var pins = XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props"));
+        if (package.StartsWith("Microsoft.Orleans.", StringComparison.Ordinal))
+        {
+            return Environment.GetEnvironmentVariable("GRANARY_ORLEANS_VERSION") ?? pins.Descendants("OrleansVersion").First().Value;
+        }
+
         var pin = pins.Descendants("PackageVersion").Single(one => one.Attribute("Include")!.Value == package);
-        var version = pin.Attribute("Version")!.Value;
-        var isProperty = version.StartsWith("$(", StringComparison.Ordinal);
-        return isProperty ? pins.Descendants(version[2..^1]).Single().Value : version;
+        return pin.Attribute("Version")!.Value;
     }
 }
