@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Granary.Hosting.Internals;
 using Orleans.Metadata;
 
 namespace Granary.Hosting.Applications;
@@ -27,11 +28,11 @@ internal sealed class ActivationGate(
 
     public static void AddTo(IServiceCollection services)
     {
-        var directory = OrleansInternals.Find(services, OrleansInternals.ActivationDirectory).ServiceType;
+        var directory = OrleansInternals.ActivationDirectory.FindIn(services).ServiceType;
         services.AddSingleton(
             provider => ActivatorUtilities.CreateInstance<ActivationGate>(provider, provider.GetRequiredService(directory)));
         services.AddSingleton<IConfigureGrainContextProvider>(static provider => provider.GetRequiredService<ActivationGate>());
-        OrleansInternals.ReplaceOracle<ActivationGate>(services, OrleansInternals.Catalog);
+        services.ReplaceOracle<ActivationGate>(OrleansInternals.Catalog);
     }
 
     public void SetStoreRunning(bool isRunning) => _isStoreRunning = isRunning;

@@ -1,3 +1,4 @@
+using Granary.Hosting.Internals;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Startup;
 using Microsoft.AspNetCore.Hosting.Server;
@@ -17,10 +18,10 @@ internal static class ApplicationComposition
         builder.UseOrleans(configureSilo);
         var added = services.Except(own).ToList();
 
-        var hasReminders = added.Exists(static service => service.ServiceType.FullName == "Orleans.IReminderTable");
+        var hasReminders = added.Exists(static service => service.ServiceType == typeof(IReminderTable));
         var traits = SiloTraits.ReportsPhase | SiloTraits.Application | (hasReminders ? SiloTraits.Reminders : SiloTraits.None);
         services.AddSingleton(provider => new SiloTraitCache(traits, provider)).AddSingleton<RingOracle>();
-        OrleansInternals.ReplaceOracle<RingOracle>(services, OrleansInternals.Ring);
+        services.ReplaceOracle<RingOracle>(OrleansInternals.Ring);
 
         services.AddSingleton<StoreGrainTypes>();
         ApplicationFilters.AddTo(services, added);

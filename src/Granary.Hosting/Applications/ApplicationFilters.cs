@@ -1,3 +1,5 @@
+using System.Text;
+using Granary.Hosting.Internals;
 using Granary.Hosting.Startup;
 
 namespace Granary.Hosting.Applications;
@@ -10,9 +12,12 @@ namespace Granary.Hosting.Applications;
 /// </remarks>
 internal sealed class ApplicationFilters(StoreGrainTypes storeGrains)
 {
+    private static readonly byte[] HostedClient = Encoding.UTF8.GetBytes(OrleansInternals.HostedClientPrefix);
+
     /// <param name="added">The application's registrations.</param>
     public static void AddTo(IServiceCollection services, IEnumerable<ServiceDescriptor> added)
     {
+        OrleansInternals.HostedClientId.Check(services);
         services.AddSingleton<ApplicationFilters>();
 
         // Orleans' own filters propagate traces, which should continue into the store.
@@ -33,7 +38,7 @@ internal sealed class ApplicationFilters(StoreGrainTypes storeGrains)
     }
 
     // A silo's services call grains as its hosted client.
-    private static bool IsOrleansClient(GrainId? source) => source is { } id && id.IsClient() && !id.Key.AsSpan().StartsWith("hosted-"u8);
+    private static bool IsOrleansClient(GrainId? source) => source is { } id && id.IsClient() && !id.Key.AsSpan().StartsWith(HostedClient);
 
     private static bool IsDelivery(IGrainCallContext call) => call.InterfaceName switch
     {

@@ -1,6 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
+using Granary.Hosting.Internals;
 using Granary.Hosting.Membership;
 using Orleans.Metadata;
+using Orleans.Providers;
 using Orleans.Runtime.Placement;
 
 namespace Granary.Hosting.Applications;
@@ -9,13 +11,12 @@ namespace Granary.Hosting.Applications;
 /// <remarks>A placement filter would appear in the manifest, and members of earlier releases would fail to resolve it.</remarks>
 internal sealed class ProviderGrainPlacement(SiloTraitCache traits) : IPlacementStrategyResolver, IPlacementDirector
 {
-    private static readonly string[] Classes =
-    [
-        "Orleans.Streams.PubSubRendezvousGrain", "Orleans.Providers.MemoryStreamQueueGrain", "Orleans.Runtime.Versions.VersionStoreGrain",
-    ];
+    private static readonly string?[] Classes =
+        [OrleansInternals.PubSubGrainClass, OrleansInternals.VersionStoreGrainClass, typeof(MemoryStreamQueueGrain).FullName];
 
     public static void AddTo(IServiceCollection services)
     {
+        OrleansInternals.ProviderGrains.Check(services);
         services.AddSingleton<IPlacementStrategyResolver, ProviderGrainPlacement>();
         services.AddKeyedSingleton<IPlacementDirector, ProviderGrainPlacement>(typeof(Strategy));
     }

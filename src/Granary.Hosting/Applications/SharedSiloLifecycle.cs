@@ -1,10 +1,11 @@
+using Granary.Hosting.Internals;
 using Granary.Hosting.Membership;
 
 namespace Granary.Hosting.Applications;
 
 /// <summary>The lifecycle of a silo that the store shares with an application. <see cref="ApplicationLifecycle"/> explains it.</summary>
-internal sealed class SharedSiloLifecycle(ILogger<SiloLifecycleSubject> logger, ILocalSiloDetails silo, IServiceProvider services)
-    : IndependentSiloLifecycle(logger, silo, probesSilos: true)
+internal sealed class SharedSiloLifecycle(ILoggerFactory loggers, ILocalSiloDetails silo, IServiceProvider services)
+    : IndependentSiloLifecycle(loggers, silo, probesSilos: true)
 {
     private const int MaxStatusAttempts = 20;
 
@@ -31,8 +32,12 @@ internal sealed class SharedSiloLifecycle(ILogger<SiloLifecycleSubject> logger, 
         return base.Subscribe(observerName, stage, step);
     }
 
-    public override Task OnStart(CancellationToken cancellationToken) =>
-        _movedSteps == 2 ? base.OnStart(cancellationToken) : throw OrleansInternals.Missing("the silo's own lifecycle steps");
+    public override Task OnStart(CancellationToken cancellationToken)
+    {
+        Report(OrleansInternals.SiloSteps, isFound: _movedSteps == 2);
+        Report(OrleansInternals.StatusStep, HasStep(MembershipAgent, ServiceLifecycleStage.BecomeActive));
+        return base.OnStart(cancellationToken);
+    }
 
     public override async Task OnStop(CancellationToken cancellationToken)
     {

@@ -1,3 +1,4 @@
+using Granary.Hosting.Internals;
 using Granary.Hosting.Startup;
 using Microsoft.Extensions.Options;
 
@@ -7,7 +8,7 @@ namespace Granary.Hosting.Applications;
 internal sealed class SiloHostStep(IHostedService silo, HostOptions host) : IHostedLifecycleService
 {
     public static void AddTo(IServiceCollection services) => services.Decorate<IHostedService>(
-        OrleansInternals.Find(services, OrleansInternals.HostedService),
+        OrleansInternals.HostedService.FindIn(services),
         static (silo, provider) => new SiloHostStep(silo, provider.GetRequiredService<IOptions<HostOptions>>().Value));
 
     public Task StartingAsync(CancellationToken cancellationToken) =>

@@ -1,3 +1,4 @@
+using Granary.Hosting.Internals;
 using Granary.Settings;
 using Microsoft.Extensions.Logging.Console;
 
@@ -13,16 +14,17 @@ internal static class LogOutput
         logging.AddLibraryFilter("Microsoft", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error, others: level);
 
         // They repeat an error every few seconds while a member is down, which the engine has reported.
-        foreach (var category in (string[])["GrainCallCancellationManager", "GrainDirectory.ClientDirectory"])
+        foreach (var category in (string[])[OrleansInternals.CancellationCategory, OrleansInternals.ClientDirectoryCategory])
         {
-            logging.AddFilter($"Orleans.Runtime.{category}", level == LogLevel.Debug ? LogLevel.Information : LogLevel.None);
+            logging.AddFilter(category, level == LogLevel.Debug ? LogLevel.Information : LogLevel.None);
         }
 
         // The gRPC library logs each client that cancels a stream, with a stack trace.
         logging.AddLibraryFilter("Grpc", LogLevel.Critical, others: level);
 
         // Their warnings do not apply here: server GC is off by choice, the watchdog's first check measures the machine's uptime, and HTTP/2 is served without TLS.
-        foreach (var category in (string[])["Orleans.Runtime.Silo", "Orleans.Runtime.Watchdog", "Microsoft.AspNetCore.Server.Kestrel"])
+        string?[] inapplicable = [typeof(Silo).FullName, OrleansInternals.WatchdogCategory, "Microsoft.AspNetCore.Server.Kestrel"];
+        foreach (var category in inapplicable)
         {
             logging.AddFilter(category, LogLevel.Error);
         }

@@ -1,3 +1,5 @@
+using Granary.Hosting.Internals;
+
 namespace Granary.Hosting.Membership;
 
 /// <summary>
@@ -12,7 +14,8 @@ internal sealed class QuietSiloStop(LogLevel level)
 
     public void AddTo(LoggerFilterOptions filters)
     {
-        foreach (var category in level == LogLevel.Debug ? [] : (string[])["Orleans.Runtime.MembershipService", "Orleans.Runtime.SiloLifecycleSubject"])
+        string?[] categories = [OrleansInternals.MembershipCategory, typeof(SiloLifecycleSubject).FullName];
+        foreach (var category in level == LogLevel.Debug ? [] : categories)
         {
             filters.Rules.Add(new LoggerFilterRule(providerName: null, category, LogLevel.Error, (_, _, _) => !_isStopping));
         }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading.Channels;
+using Granary.Hosting.Internals;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -28,7 +29,7 @@ internal sealed class SiloPort : IConnectionListenerFactory
         var listeners = services.Where(static one => one.IsKeyedService && one.ServiceType == typeof(IConnectionListenerFactory));
         if (listeners.ToList() is not [var silos, var gateway])
         {
-            throw new InvalidOperationException("Cannot find Orleans' connection listener to replace it; the silo would open a port.");
+            throw OrleansInternals.Listeners.Missing();
         }
 
         services[services.IndexOf(silos)] = new ServiceDescriptor(silos.ServiceType, silos.ServiceKey, this);

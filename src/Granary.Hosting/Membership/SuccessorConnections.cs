@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Granary.Hosting.Internals;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 
@@ -12,22 +13,35 @@ namespace Granary.Hosting.Membership;
 /// </remarks>
 internal static partial class SuccessorConnections
 {
-    private const string Connection = "Orleans.Runtime.Messaging.Connection, Orleans.Core";
-    private const string ConnectionManager = "Orleans.Runtime.Messaging.ConnectionManager, Orleans.Core";
-    private const string SiloConnection = "Orleans.Runtime.Messaging.SiloConnection, Orleans.Runtime";
+    private const string Connection = OrleansInternals.ConnectionType;
+    private const string ConnectionManager = OrleansInternals.ConnectionManagerType;
+    private const string SiloConnection = OrleansInternals.SiloConnectionType;
 
     // The removal is repeated for those ten seconds, because Orleans can register the connection after the death.
     private const int Removals = 20;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
-    public static void AddTo(IServiceCollection services) => services.Configure<SiloConnectionOptions>(static silos =>
-        silos.ConfigureSiloOutboundConnection(static builder =>
-            builder.Use(next => context => Serve(context, next, builder.ApplicationServices))));
+    public static void AddTo(IServiceCollection services)
+    {
+        if (OrleansInternals.ConnectionRegistry.Check(services))
+        {
+            services.Configure<SiloConnectionOptions>(static silos => silos.ConfigureSiloOutboundConnection(
+                static builder => builder.Use(next => context => Serve(context, next, builder.ApplicationServices))));
+        }
+    }
 
     private static async Task Serve(ConnectionContext context, ConnectionDelegate next, IServiceProvider services)
     {
-        var connection = context.Features[Type.GetType(Connection, throwOnError: true)!]!;
+        var connection = context.Features[Type.GetType(Connection, throwOnError: true)!];
+        if (connection is null)
+        {
+            // No probe can tell whether Orleans adds this feature.
+            OrleansInternals.ConnectionRegistry.Report(isFound: false, services.GetRequiredService<ILoggerFactory>());
+            await next(context);
+            return;
+        }
+
         var dialed = RemoteSilo(connection);
         var serving = next(context);
 

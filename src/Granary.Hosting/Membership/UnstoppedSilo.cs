@@ -1,19 +1,25 @@
+using Granary.Hosting.Internals;
+
 namespace Granary.Hosting.Membership;
 
 /// <summary>Stops Orleans' grain directory when a silo is disposed without a stop.</summary>
 /// <remarks>
 /// Orleans refuses to stop a silo whose start has failed. The disposal ends the membership updates, and the directory then subscribes to
 /// them in an endless loop, which occupies a CPU until the process exits. Running the whole lifecycle's stop would end it too, but would
-/// wait for the membership table, which may be why the start failed. FailedStartTests fails if an upgrade renames the directory.
+/// wait for the membership table, which may be why the start failed.
 /// </remarks>
 internal sealed class UnstoppedSilo(IServiceProvider services) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
-    private const string GrainDirectory = "LocalGrainDirectory";
-
     // The directory's own lifecycle step, from the start of its stage until the stop of that stage.
     private ILifecycleObserver? _runningDirectory;
 
-    public static void AddTo(IServiceCollection services) => services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, UnstoppedSilo>();
+    public static void AddTo(IServiceCollection services)
+    {
+        if (OrleansInternals.GrainDirectory.Check(services))
+        {
+            services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, UnstoppedSilo>();
+        }
+    }
 
     public void Participate(ISiloLifecycle lifecycle) =>
         lifecycle.Subscribe(nameof(UnstoppedSilo), ServiceLifecycleStage.RuntimeServices, RecordStart, RecordStop);
@@ -25,7 +31,7 @@ internal sealed class UnstoppedSilo(IServiceProvider services) : ILifecycleParti
     {
         var participants = services.GetServices<ILifecycleParticipant<ISiloLifecycle>>();
         var recorder = new StepRecorder();
-        participants.FirstOrDefault(static participant => participant.GetType().Name == GrainDirectory)?.Participate(recorder);
+        participants.FirstOrDefault(static one => one.GetType().FullName == OrleansInternals.GrainDirectoryClass)?.Participate(recorder);
         _runningDirectory = recorder.Step;
         return Task.CompletedTask;
     }

@@ -1,6 +1,7 @@
 using Granary.Grains.Hosting;
 using Granary.Hosting.Applications;
 using Granary.Hosting.Engines;
+using Granary.Hosting.Internals;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Stores;
@@ -22,6 +23,7 @@ internal static class SiloComposition
         silo.Configure<SiloOptions>(one => one.SiloName = options.Name);
         silo.Services.AddSingleton<SiloFailure>();
         silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());
+        OrleansInternals.LogCategories.Check(silo.Services);
         UnstoppedSilo.AddTo(silo.Services);
         network.ConfigureSilo(silo);
         StoreGrains.AddTo(silo.Services, store.Services);
@@ -40,7 +42,8 @@ internal static class SiloComposition
 
         if (options.EnableGrainDashboard)
         {
-            silo.AddGrainDashboard(isAlone: !options.IsCluster);
+            var startsInBackground = silo.AddGrainDashboard(isAlone: !options.IsCluster);
+            OrleansInternals.DashboardStart.Report(startsInBackground, server.Diagnostics.Loggers);
         }
 
         silo.LeaveOutGrainsOfNoDashboard();

@@ -1,4 +1,4 @@
-using Granary.Hosting.Applications;
+using Granary.Hosting.Internals;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Startup;
 using Granary.Orleans.Server.Stores;
@@ -14,7 +14,7 @@ internal sealed partial class SiloExit(IFatalErrorHandler orleans, ApplicationSt
     public static void AddTo(IServiceCollection services)
     {
         services.Decorate<IFatalErrorHandler>(static (inner, all) => new SiloExit(inner, all.GetRequiredService<ApplicationStore>()));
-        services.Decorate<IHostedService>(OrleansInternals.Find(services, OrleansInternals.HostedService), static (silo, provider) =>
+        services.Decorate<IHostedService>(OrleansInternals.HostedService.FindIn(services), static (silo, provider) =>
         {
             var store = provider.GetRequiredService<ApplicationStore>();
             var logger = provider.GetRequiredService<ILogger<SiloExit>>();

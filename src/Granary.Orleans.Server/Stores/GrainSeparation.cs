@@ -4,6 +4,9 @@ using Granary.Hosting;
 using Granary.Streams;
 using Granary.WebConsole.GrainDashboard;
 using Orleans.Configuration;
+using Orleans.Dashboard;
+using Orleans.Storage;
+using Orleans.Streams;
 
 namespace Granary.Orleans.Server.Stores;
 
@@ -14,8 +17,10 @@ internal static class GrainSeparation
         [typeof(KeyRangeOptions).Assembly, typeof(GranaryServer).Assembly, typeof(DurableSubscriptionOptions).Assembly];
 
     // The further ones that a plain member has grains from.
-    private static readonly HashSet<string?> Libraries =
-        ["Orleans.Runtime", "Orleans.Streaming", "Orleans.Persistence.Memory", "Orleans.Dashboard"];
+    private static readonly HashSet<Assembly> Libraries =
+    [
+        typeof(Silo).Assembly, typeof(IStreamProvider).Assembly, typeof(MemoryGrainStorage).Assembly, typeof(DashboardOptions).Assembly,
+    ];
 
     public static void KeepApplication(ISiloBuilder silo)
     {
@@ -24,7 +29,7 @@ internal static class GrainSeparation
     }
 
     public static void KeepStore(ISiloBuilder silo) =>
-        RemoveGrains(silo, static assembly => !OfStore.Contains(assembly) && !Libraries.Contains(assembly.GetName().Name));
+        RemoveGrains(silo, static assembly => !OfStore.Contains(assembly) && !Libraries.Contains(assembly));
 
     private static void RemoveGrains(ISiloBuilder silo, Func<Assembly, bool> isRemoved) => silo.Services.PostConfigure<GrainTypeOptions>(
         grains => grains.Classes.RemoveWhere(grain => isRemoved(grain.Assembly)));

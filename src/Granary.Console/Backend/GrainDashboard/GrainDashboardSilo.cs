@@ -11,19 +11,17 @@ internal static class GrainDashboardSilo
 {
     /// <param name="silo">The silo.</param>
     /// <param name="isAlone">Whether it is the only silo.</param>
-    public static void AddGrainDashboard(this ISiloBuilder silo, bool isAlone)
+    /// <returns>Whether it has found the dashboard's hosted service, and moved its start to the background.</returns>
+    public static bool AddGrainDashboard(this ISiloBuilder silo, bool isAlone)
     {
+        var earlier = silo.Services.ToHashSet();
+
         // A log stream would continue after its user has signed out.
         silo.AddDashboard(static dashboard => dashboard.HideTrace = true);
 
         // Orleans enables profiling only once. A silo that joins later, or is notified after one that does not respond, would never start.
         silo.Configure<GrainProfilerOptions>(profiler => profiler.TraceAlways = !isAlone);
 
-        // At startup the dashboard calls a grain that may have been on a dead silo. The client ports must not wait until that silo is
-        // declared dead.
-        var start = silo.Services.Last(static service => service.ServiceType == typeof(IHostedService));
-        silo.Services.Remove(start);
-        silo.Services.AddHostedService(services => new InBackground((IHostedService)start.ImplementationFactory!(services)));
         if (!RuntimeFeature.IsDynamicCodeSupported)
         {
             var profiler = silo.Services.Last(static service => service.ServiceType == typeof(IIncomingGrainCallFilter));
@@ -31,6 +29,18 @@ internal static class GrainDashboardSilo
             silo.Services.AddSingleton<IIncomingGrainCallFilter>(services =>
                 new ProfilingByInterface((IIncomingGrainCallFilter)ActivatorUtilities.CreateInstance(services, profiler.ImplementationType!)));
         }
+
+        // At startup the dashboard calls a grain that may have been on a dead silo. The client ports must not wait until that silo is
+        // declared dead.
+        var start = silo.Services.Except(earlier).LastOrDefault(static service => service.ServiceType == typeof(IHostedService));
+        if (start?.ImplementationFactory is not { } create)
+        {
+            return false;
+        }
+
+        silo.Services.Remove(start);
+        silo.Services.AddHostedService(services => new InBackground((IHostedService)create(services)));
+        return true;
     }
 
     /// <summary>

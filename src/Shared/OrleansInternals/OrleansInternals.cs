@@ -1,0 +1,171 @@
+using Orleans.Runtime;
+
+#if LINKED_SOURCE
+namespace Granary.Orleans.Internals;
+#else
+namespace Granary.Hosting.Internals;
+#endif
+
+/// <summary>Everything that Granary needs of Orleans beyond its public API.</summary>
+/// <remarks>
+/// The code that uses an entry checks it before the silo starts: with <see cref="OrleansInternal.Check"/> if it has a probe, and otherwise
+/// with <see cref="OrleansInternal.FindIn"/> or <see cref="OrleansInternal.Report"/>. The server and the providers each compile this
+/// list, so an entry affects only the applications that use its feature.
+/// </remarks>
+internal static class OrleansInternals
+{
+    public const string ConnectionType = "Orleans.Runtime.Messaging.Connection, Orleans.Core";
+    public const string ConnectionManagerType = "Orleans.Runtime.Messaging.ConnectionManager, Orleans.Core";
+    public const string SiloConnectionType = "Orleans.Runtime.Messaging.SiloConnection, Orleans.Runtime";
+    public const string PubSubGrainClass = "Orleans.Streams.PubSubRendezvousGrain";
+    public const string VersionStoreGrainClass = "Orleans.Runtime.Versions.VersionStoreGrain";
+    public const string GrainDirectoryClass = "Orleans.Runtime.GrainDirectory.LocalGrainDirectory";
+    public const string MembershipAgentName = "MembershipAgent";
+    public const string HealthMonitorName = "ClusterHealthMonitor";
+    public const string LoadPublisherName = "DeploymentLoadPublisher";
+    public const string HostedClientPrefix = "hosted-";
+    public const string MembershipCategory = "Orleans.Runtime.MembershipService";
+    public const string CancellationCategory = "Orleans.Runtime.GrainCallCancellationManager";
+    public const string ClientDirectoryCategory = "Orleans.Runtime.GrainDirectory.ClientDirectory";
+    public const string WatchdogCategory = "Orleans.Runtime.Watchdog";
+
+    // Services.
+
+    public static readonly OrleansInternal HostedService = new()
+    {
+        Name = "Orleans.Hosting.SiloHostedService",
+        Purpose = "order the silo's start and stop with those of the store",
+        Without = "grains could not save their state in a stop",
+        IsRequired = true,
+    };
+
+    public static readonly OrleansInternal Catalog = new()
+    {
+        Name = "Orleans.Runtime.Catalog",
+        Purpose = "activate the store's grains while the silo joins or leaves",
+        Without = "the application could not use the store in its start and its stop",
+        IsRequired = true,
+    };
+
+    public static readonly OrleansInternal ActivationDirectory = new()
+    {
+        Name = "Orleans.Runtime.ActivationDirectory",
+        Purpose = "deactivate the application's grains before the store's",
+        Without = "grains could not save their state in a stop",
+        IsRequired = true,
+    };
+
+    public static readonly OrleansInternal Ring = new()
+    {
+        Name = "Orleans.Runtime.ConsistentRing.IConsistentRingProvider",
+        Purpose = "keep reminders, grain services and stream queues on the silos that have the application",
+        Without = "those that are assigned to a plain member would never run",
+        IsRequired = true,
+    };
+
+    public static readonly OrleansInternal Listeners = new()
+    {
+        Name = "the two keyed connection listeners, the silo's before the gateway's,",
+        Purpose = "replace them with its peer port",
+        Without = "the silo would open a port that has no authentication",
+        IsRequired = true,
+    };
+
+    public static readonly OrleansInternal DashboardStart = new()
+    {
+        Name = "the dashboard's hosted service",
+        Purpose = "start the grain dashboard in the background",
+        Without = "a start can wait until a dead silo is declared dead",
+    };
+
+    // Steps of the silo's lifecycle.
+
+    public static readonly OrleansInternal SiloSteps = new()
+    {
+        Name = "the silo's own lifecycle steps",
+        Purpose = "keep the store's grains active until the application has stopped",
+        Without = "grains could not save their state in a stop",
+        IsRequired = true,
+    };
+
+    public static readonly OrleansInternal ConnectivityStep = new()
+    {
+        Name = "the lifecycle step that validates the initial connectivity",
+        Purpose = "skip that step",
+        Without = "a member cannot start while the silo of another is unreachable",
+    };
+
+    public static readonly OrleansInternal StatusStep = new()
+    {
+        Name = "the lifecycle step that announces a silo's stop",
+        Purpose = "retry that step without Orleans' delays",
+        Without = "members that stop together leave their grains less time to save",
+    };
+
+    public static readonly OrleansInternal HealthMonitorStep = new()
+    {
+        Name = $"the lifecycle step {HealthMonitorName}",
+        Purpose = "turn off the probes among silos that do not fail grains over",
+        Without = "a slow member can be declared dead, and then restarts",
+    };
+
+    public static readonly OrleansInternal LoadPublisherStep = new()
+    {
+        Name = $"the lifecycle step {LoadPublisherName}",
+        Purpose = "limit the start's wait for the load of other silos",
+        Without = "an unreachable member delays the start of the others",
+    };
+
+    // Types and members.
+
+    public static readonly OrleansInternal GrainDirectory = new()
+    {
+        Name = GrainDirectoryClass,
+        Purpose = "stop the grain directory of a silo whose start has failed",
+        Without = "such a silo can occupy a CPU until the process exits",
+        Probe = static () => OrleansTypes.Has($"{GrainDirectoryClass}, Orleans.Runtime"),
+    };
+
+    public static readonly OrleansInternal ConnectionRegistry = new()
+    {
+        Name = "the registration of silo connections",
+        Purpose = "keep a connection open that has reached the successor of a crashed silo",
+        Without = "calls to a restarted silo can be lost when its predecessor is declared dead",
+        Probe = static () => OrleansTypes.Has(SiloConnectionType, "Orleans.Runtime.SiloAddress get_RemoteSiloAddress()")
+            && OrleansTypes.Has(ConnectionType, "System.Threading.Tasks.Task get_Initialized()")
+            && OrleansTypes.Has(
+                ConnectionManagerType,
+                "Void OnConnectionTerminated(Orleans.Runtime.SiloAddress, Orleans.Runtime.Messaging.Connection, System.Exception)"),
+    };
+
+    public static readonly OrleansInternal ProviderGrains = new()
+    {
+        Name = $"{PubSubGrainClass} and {VersionStoreGrainClass}",
+        Purpose = "place those grains on the silos that have the application's storage providers",
+        Without = "they fail on the plain members of a cluster",
+        Probe = static () =>
+            OrleansTypes.Has($"{PubSubGrainClass}, Orleans.Streaming") && OrleansTypes.Has($"{VersionStoreGrainClass}, Orleans.Runtime"),
+    };
+
+    public static readonly OrleansInternal HostedClientId = new()
+    {
+        Name = "the ID of a silo's hosted client",
+        Purpose = "tell its own calls from those of an Orleans client",
+        Without = "the application's call filters also see the store's calls, and can reject them",
+        Probe = static () =>
+        {
+            var id = OrleansTypes.Call("Orleans.Runtime.HostedClient, Orleans.Runtime", "CreateHostedClientGrainId", SiloAddress.Zero);
+            return $"{id}".Contains($"/{HostedClientPrefix}", StringComparison.Ordinal);
+        },
+    };
+
+    public static readonly OrleansInternal LogCategories = new()
+    {
+        Name = "the classes of some log categories",
+        Purpose = "hide messages that report no fault",
+        Without = "the log has repeated errors while a member is down",
+        Probe = static () => Array.TrueForAll(
+            [CancellationCategory, ClientDirectoryCategory, WatchdogCategory, $"{MembershipCategory}.MembershipTableManager"],
+            static type => OrleansTypes.Has($"{type}, Orleans.Runtime")),
+    };
+}
