@@ -66,6 +66,8 @@ public static class GranaryGrainsExtensions
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<CompactionWorker>());
         services.AddSingleton(options.AutoCompaction);
         services.AddHostedService<AutoCompaction>();
+        services.AddSingleton<HistoryCoverage>();
+        services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<HistoryCoverage>());
         services.AddSingleton(options.Balancing);
         services.AddHostedService<RangeBalancer>();
         services.AddSingleton<RequestSamples>().AddSingleton<MemberLoads>().AddHostedService<UsageScans>();

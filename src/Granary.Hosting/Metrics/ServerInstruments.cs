@@ -5,6 +5,7 @@ using Granary.Api.Routing;
 using Granary.Api.Routing.Writes;
 using Granary.Api.Usage;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Maintenance;
 using Granary.Grains.Watches;
 using Granary.Hosting.Listening;
 using Granary.Mvcc.Policies;
@@ -33,6 +34,7 @@ internal sealed class ServerInstruments
         ExactlyOnceWrites writes,
         WatchStreams watches,
         CompactionWorker compaction,
+        HistoryCoverage history,
         TrafficCounter traffic,
         ConnectionLimit connections,
         ResponseBudget responses,
@@ -59,6 +61,7 @@ internal sealed class ServerInstruments
         AutoCompactionOptions Kept() => options.Named?.AutoCompaction ?? options.AutoCompaction;
         Gauge("granary.compaction.retention.seconds", "Automatic compaction's period.", () => (long)Kept().RetentionPeriod.TotalSeconds);
         Gauge("granary.compaction.retention.revisions", "Revisions that automatic compaction keeps.", () => Kept().RetentionRevisions);
+        Gauge("granary.history.seconds", "The least time that the history covers.", () => (long)history.Covered.TotalSeconds);
 
         Counter("granary.writes.rebuilt", "Writes whose response was lost, and was rebuilt from the log.", () => writes.RebuiltCount);
         Counter("granary.writes.fenced", "Writes that were fenced at their leader, and sent again.", () => writes.FencedCount);
