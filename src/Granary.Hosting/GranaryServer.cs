@@ -1,5 +1,4 @@
 using Granary.Api.Calls;
-using Granary.Hosting.Applications;
 using Granary.Hosting.Engines;
 using Granary.Hosting.Http;
 using Granary.Hosting.Lifetime;
@@ -7,6 +6,7 @@ using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.NamedStores;
+using Granary.Hosting.SharedSilo;
 using Granary.Hosting.Startup;
 using Granary.Hosting.Stores;
 using Granary.Platform;

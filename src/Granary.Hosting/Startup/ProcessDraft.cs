@@ -1,7 +1,7 @@
-using Granary.Hosting.Applications;
 using Granary.Hosting.Engines;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
+using Granary.Hosting.SharedSilo;
 using Granary.Hosting.Stores;
 using Granary.Settings;
 

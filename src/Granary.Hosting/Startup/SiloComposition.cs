@@ -1,9 +1,9 @@
 using Granary.Grains.Hosting;
-using Granary.Hosting.Applications;
 using Granary.Hosting.Engines;
 using Granary.Hosting.Internals;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
+using Granary.Hosting.SharedSilo;
 using Granary.Hosting.Stores;
 using Granary.Orleans;
 using Granary.Replication;

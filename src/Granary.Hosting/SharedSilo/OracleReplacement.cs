@@ -1,6 +1,6 @@
 using Granary.Hosting.Internals;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Gives one of Orleans' services its own view of the silos. All others, and the application, keep the true one.</summary>
 internal static class OracleReplacement

@@ -5,7 +5,7 @@ using Orleans.Metadata;
 using Orleans.Providers;
 using Orleans.Runtime.Placement;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Keeps Orleans' grains that use an application's providers, such as its PubSubStore, away from plain members.</summary>
 /// <remarks>A placement filter would appear in the manifest, and members of earlier releases would fail to resolve it.</remarks>

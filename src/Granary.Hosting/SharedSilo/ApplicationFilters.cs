@@ -2,7 +2,7 @@ using System.Text;
 using Granary.Hosting.Internals;
 using Granary.Hosting.Startup;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Keeps an application's call filters from breaking the calls that Granary makes on its own behalf.</summary>
 /// <remarks>

@@ -8,7 +8,7 @@ using Granary.Platform;
 using Granary.Settings;
 using Microsoft.AspNetCore.Hosting.Server;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Starts the default store before an embedding application's code runs, and stops it afterwards.</summary>
 /// <remarks>
@@ -29,10 +29,13 @@ internal sealed partial class ApplicationLifecycle(
     LocalPhase phase,
     ServerOptions options,
     IServiceProvider services,
-    ILogger<ApplicationLifecycle> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    ILoggerFactory loggers) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     /// <summary>The stage of the store. The silo's row is written two stages earlier, and the store's grains end in between.</summary>
     public const int StoreStage = ServiceLifecycleStage.AfterRuntimeGrainServices + 2;
+
+    // Applications may filter by this name, so it does not follow the namespace.
+    private const string LogCategory = "Granary.Hosting.Applications.ApplicationLifecycle";
 
     // A caller fails its pending calls when this silo becomes dead, even those that this silo has forwarded to a grain's new host.
     private static readonly TimeSpan ForwardedCallTime = TimeSpan.FromSeconds(1);
@@ -111,7 +114,7 @@ internal sealed partial class ApplicationLifecycle(
         MayHaveLostState = gate.InterruptedGrains > 0 || Calls.Failures > 0;
         if (MayHaveLostState)
         {
-            LogLoss(logger, gate.InterruptedGrains, Calls.Failures, CauseOfLoss());
+            LogLoss(loggers.CreateLogger(LogCategory), gate.InterruptedGrains, Calls.Failures, CauseOfLoss());
         }
     }
 

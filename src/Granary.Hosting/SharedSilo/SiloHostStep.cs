@@ -2,7 +2,7 @@ using Granary.Hosting.Internals;
 using Granary.Hosting.Startup;
 using Microsoft.Extensions.Options;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Starts the silo before the other hosted services and stops it after them, even if the host runs those concurrently.</summary>
 internal sealed class SiloHostStep(IHostedService silo, HostOptions host) : IHostedLifecycleService

@@ -2,7 +2,7 @@ using Granary.Hosting.Lifetime;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Stops Kestrel concurrently with the application, so that a slow client of the store cannot use up its time to save.</summary>
 internal sealed class BackgroundStopServer(IServer kestrel) : IServer

@@ -1,7 +1,7 @@
 using Granary.Hosting.Internals;
 using Granary.Hosting.Membership;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>The lifecycle of a silo that the store shares with an application. <see cref="ApplicationLifecycle"/> explains it.</summary>
 internal sealed class SharedSiloLifecycle(ILoggerFactory loggers, ILocalSiloDetails silo, IServiceProvider services)

@@ -13,7 +13,7 @@ using Orleans.Providers.Streams.Common;
 using Orleans.Storage;
 using Orleans.Streams;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Finds the configuration of an application that cannot work on the server's silo, or that will lose data.</summary>
 /// <param name="added">The application's registrations.</param>

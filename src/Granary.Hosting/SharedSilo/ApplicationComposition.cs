@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Adds an embedding application to the server's silo, and separates it from the store.</summary>
 internal static class ApplicationComposition

@@ -1,6 +1,6 @@
 using Granary.Hosting.Membership;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Announces to Orleans' ring only the silos that can take a share of this application's reminders and stream queues.</summary>
 internal sealed class RingOracle(ISiloStatusOracle silos, SiloTraitCache traits, IHostApplicationLifetime lifetime)

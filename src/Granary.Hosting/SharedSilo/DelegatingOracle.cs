@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>The base of a view of the silos that differs from Orleans' own in one respect.</summary>
 internal abstract class DelegatingOracle(ISiloStatusOracle actual) : ISiloStatusOracle

@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Granary.Hosting.Internals;
 using Orleans.Metadata;
 
-namespace Granary.Hosting.Applications;
+namespace Granary.Hosting.SharedSilo;
 
 /// <summary>Lets the store's grains run while the silo is joining or shutting down, and ends all other grains as Orleans would.</summary>
 /// <remarks>
