@@ -33,4 +33,11 @@ public sealed record WatchEvent
         KeyValue = KeyValue.Of(message.Kv),
         Previous = KeyValue.OfOrNull(message.PrevKv),
     };
+
+    internal Event ToMessage() => new()
+    {
+        Type = IsDeletion ? Event.Types.EventType.Delete : Event.Types.EventType.Put,
+        Kv = KeyValue.ToMessage(),
+        PrevKv = Previous?.ToMessage(),
+    };
 }

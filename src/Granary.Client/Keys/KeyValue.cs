@@ -32,4 +32,14 @@ public sealed record KeyValue
     };
 
     internal static KeyValue? OfOrNull(Protos.KeyValue? keyValue) => keyValue is null ? null : Of(keyValue);
+
+    internal Protos.KeyValue ToMessage() => new()
+    {
+        Key = Key.Wrapped,
+        Value = Value.Wrapped,
+        CreateRevision = CreateRevision,
+        ModRevision = ModRevision,
+        Version = Version,
+        Lease = LeaseId,
+    };
 }

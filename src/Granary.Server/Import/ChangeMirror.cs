@@ -11,6 +11,7 @@ namespace Granary.Server.Import;
 /// <summary>Watches the source and applies its changes to the target, with one txn for one or more revisions.</summary>
 internal sealed class ChangeMirror(RemoteServer source, KeyRange keys, TargetWriter writer, TimeProvider time)
 {
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan FinalCheckTimeout = TimeSpan.FromSeconds(3);
 
     private bool _requestsProgress;
@@ -23,7 +24,7 @@ internal sealed class ChangeMirror(RemoteServer source, KeyRange keys, TargetWri
     /// <exception cref="LeaseExpiredException">A lease has expired in the target.</exception>
     public async Task Run(CancellationToken cancellationToken)
     {
-        _requestsProgress = keys != KeyRange.All && await ProgressRequests.AreReliable(source, cancellationToken);
+        _requestsProgress = keys != KeyRange.All && await ProgressRequests.AreReliable(source.Calls, cancellationToken);
         await foreach (var (events, revision) in Watch(cancellationToken))
         {
             if (events.Length > 0)
@@ -93,7 +94,8 @@ internal sealed class ChangeMirror(RemoteServer source, KeyRange keys, TargetWri
             await requesting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        void RequestProgress(IClientStreamWriter<WatchRequest> requests) => requesting = ProgressRequests.Send(requests, time, stop.Token);
+        void RequestProgress(IClientStreamWriter<WatchRequest> requests) =>
+            requesting = ProgressRequests.Send(requests, ProgressInterval, time, stop.Token);
     }
 
     // A revision that fits into a txn is never split, so readers of the target see it atomically.
