@@ -79,6 +79,11 @@ public sealed class DeploymentTests
         var release = await Releases.Shop(Releases.Last, Cancellation);
         await using var cluster = _cluster = await ShopCluster.Prepare(engine, deployment);
         cluster.Founders.ForEach(shop => shop.Server.Program = release);
+        foreach (var shop in cluster.Founders.Where(static shop => shop.RemoteStore is not null))
+        {
+            shop.LeaveOutShipments();
+        }
+
         await Start();
         foreach (var shop in cluster.Founders)
         {

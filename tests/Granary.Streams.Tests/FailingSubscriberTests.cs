@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Granary.Protos.Admin;
 using Granary.Streams.Delivery;
 using Granary.Streams.Registry;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Storage;
 using Orleans.Streams;
@@ -9,11 +10,11 @@ using Orleans.Streams;
 namespace Granary.Streams.Tests;
 
 /// <summary>How an operator and an application see a subscriber that is stuck, and get it past the cause.</summary>
-public sealed class FailingSubscriberTests : SiloTest
+public abstract class FailingSubscriberTests(Product? separate) : SiloTest(separate)
 {
     private readonly ConcurrentQueue<FailedCommit> _failed = new();
 
-    private DeliveryAgent Agent => Cluster.Silos[0].ServiceProvider.GetRequiredService<DeliveryAgent>();
+    private DeliveryAgent Agent => AgentOf(Cluster.Silos[0])!;
 
     [Theory]
     [InlineData(false)]
@@ -52,20 +53,6 @@ public sealed class FailingSubscriberTests : SiloTest
 
         Assert.True(Agent.Skip((await FailsAt(poison)).Subscriber, id: null, poison));
         await script.Recorder.Receives("teams/a/1");
-    }
-
-    [Fact]
-    public async Task A_skip_of_a_large_commit_does_not_hide_a_compaction_that_has_removed_its_rest()
-    {
-        var poison = Store.Put(new byte[100_000], Keys("a/poison", 100));
-        await Start();
-        var recorder = await SubscribeWithPoison(poison, takesBatches: false);
-        var status = await FailsAt(poison);
-        Store.Put("a/lost");
-        var compacted = Store.Compact(Store.Put("a/1"));
-
-        Assert.True(Agent.Skip(status.Subscriber, id: null, poison));
-        await recorder.Receives($"compacted to {compacted}", "a/1");
     }
 
     [Theory]
@@ -131,20 +118,6 @@ public sealed class FailingSubscriberTests : SiloTest
         Assert.Equal(("", "No running member has this grain type."), (First().Member, First().LastError));
     }
 
-    [Fact]
-    public async Task The_partitions_of_a_silo_that_does_not_respond_get_a_second_owner_before_it_is_declared_dead()
-    {
-        await Start(silos: 2);
-        await Task.WhenAll(Keys("g", 64).Select(grain => Subscribe(grain, "a/")));
-        var request = new SubscriptionListRequest { SubscriberPrefix = Bytes("scripted/g"), Limit = 100 };
-
-        Store.Unresponsive = Cluster.Silos[1].SiloAddress;
-        await Recorder.Until("the first silo delivers all", () => Agent.Report().List(request, "").Subscriptions.Count == 64);
-        Store.Put("a/1");
-        Store.Put("a/2");
-        await Task.WhenAll(Keys("g", 64).Select(grain => ScriptOf(grain).Recorder.Receives("a/1", "a/2")));
-    }
-
     private static Task RejectPoison(Commit? commit) =>
         commit?.Events[0].Kv.Key.Span.IndexOf("poison"u8) >= 0 ? throw new FormatException("poison") : Task.CompletedTask;
 
@@ -178,6 +151,44 @@ public sealed class FailingSubscriberTests : SiloTest
         await Recorder.Until($"a failure at {revision}", () => First() is { Failures: > 1 } first && first.Revision == revision);
         return First();
     }
+
+    public sealed class OnReplicas() : FailingSubscriberTests(separate: null)
+    {
+        [Fact]
+        public async Task A_skip_of_a_large_commit_does_not_hide_a_compaction_that_has_removed_its_rest()
+        {
+            var poison = Store.Put(new byte[100_000], Keys("a/poison", 100));
+            await Start();
+            var recorder = await SubscribeWithPoison(poison, takesBatches: false);
+            var status = await FailsAt(poison);
+            Store.Put("a/lost");
+            var compacted = Store.Compact(Store.Put("a/1"));
+
+            Assert.True(Agent.Skip(status.Subscriber, id: null, poison));
+            await recorder.Receives($"compacted to {compacted}", "a/1");
+        }
+
+        [Fact]
+        public async Task The_partitions_of_a_silo_that_does_not_respond_get_a_second_owner_before_it_is_declared_dead()
+        {
+            await Start(silos: 2);
+            await Task.WhenAll(Keys("g", 64).Select(grain => Subscribe(grain, "a/")));
+            var request = new SubscriptionListRequest { SubscriberPrefix = Bytes("scripted/g"), Limit = 100 };
+
+            Local.Unresponsive = Cluster.Silos[1].SiloAddress;
+            await Recorder.Until("the first silo delivers all", () => Agent.Report().List(request, "").Subscriptions.Count == 64);
+            Store.Put("a/1");
+            Store.Put("a/2");
+            await Task.WhenAll(Keys("g", 64).Select(grain => ScriptOf(grain).Recorder.Receives("a/1", "a/2")));
+        }
+    }
+
+    [Trait(Tier.Name, Tier.Native)]
+    public sealed class OnGranary() : FailingSubscriberTests(Product.Granary);
+
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
+    public sealed class OnEtcd() : FailingSubscriberTests(Product.Etcd);
 
     private sealed class AtomicBatches(Recorder recorder) : IAsyncBatchObserver<Commit>
     {

@@ -2,11 +2,12 @@ using System.Collections.Concurrent;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Granary.Streams.Subscribers;
+using Granary.TestSupport;
 using Orleans.Streams;
 
 namespace Granary.Streams.Tests;
 
-public sealed class ImplicitSubscriptionTests : SiloTest
+public abstract class ImplicitSubscriptionTests(Product? separate) : SiloTest(separate)
 {
     [Fact]
     public async Task Each_key_activates_its_grain_from_the_first_start_on_and_finished_deliveries_are_released()
@@ -14,7 +15,6 @@ public sealed class ImplicitSubscriptionTests : SiloTest
         Store.Put("teams/a/before");
         await Start();
         await Checkpointed(Store.Put("other"), lagging: 0, explicitPartitions: 0);
-        var idle = CursorCounts.Sum();
         var jobs = Keys("j/", 500);
         Store.Put("jobs/", "teams/a", "teams//1", "teams/a/1", "teams/ab/1", "teams/a/2/3");
         Store.Put(jobs.Select(static job => "jobs/" + job));
@@ -26,7 +26,7 @@ public sealed class ImplicitSubscriptionTests : SiloTest
             await ScriptOf(job).Recorder.Receives("jobs/" + job);
         }
 
-        await Recorder.Until("the deliveries have ended", () => CursorCounts.Sum() == idle);
+        await Recorder.Until("the deliveries have ended", () => Delivered(Cluster.Silos[0]).All(static name => name.EndsWith('*')));
     }
 
     [Fact]
@@ -63,7 +63,7 @@ public sealed class ImplicitSubscriptionTests : SiloTest
             var handle = Assert.Single(await StreamOf(grain, "teams/a/").GetAllSubscriptionHandles());
             await Assert.ThrowsAsync<InvalidOperationException>(handle.UnsubscribeAsync);
         });
-        Assert.Empty(Store.Read(ReservedKeys.Subscriptions));
+        Assert.Empty(Store.Read(ReservedKeys.Default.Subscriptions));
     }
 
     [Fact]
@@ -97,22 +97,6 @@ public sealed class ImplicitSubscriptionTests : SiloTest
             return grain.AsReference<IDeliveryExtension>().Deliver(
                 Subscription.Hash(grain.GetGrainId(), stream), stream, 0, Guid.NewGuid(), batch, TestContext.Current.CancellationToken);
         }
-    }
-
-    [Fact]
-    public async Task A_grain_gets_a_put_that_follows_the_deletion_of_its_key_in_one_commit()
-    {
-        await Start();
-        await Checkpointed(Store.Put("jobs/a", "jobs/b"), lagging: 0, explicitPartitions: 0);
-        var (a, b) = (Operations.Only("jobs/a"), Operations.Only("jobs/b"));
-
-        await Store.Txn(
-            new() { Success = { Operations.Delete(a), Operations.Delete(b), Operations.Put(b, []) } },
-            TestContext.Current.CancellationToken);
-        Store.Put("jobs/a");
-
-        await ScriptOf("a").Recorder.Receives("jobs/a", "jobs/a", "jobs/a");
-        await ScriptOf("b").Recorder.Receives("jobs/b", "jobs/b", "jobs/b");
     }
 
     [Fact]
@@ -152,4 +136,29 @@ public sealed class ImplicitSubscriptionTests : SiloTest
         await ScriptOf("a").Recorder.Receives("teams/a/1", "teams/a/2", gap);
         await ScriptOf("unchanged").Recorder.Receives("jobs/unchanged", "jobs/unchanged");
     }
+
+    public sealed class OnReplicas() : ImplicitSubscriptionTests(separate: null)
+    {
+        [Fact]
+        public async Task A_grain_gets_a_put_that_follows_the_deletion_of_its_key_in_one_commit()
+        {
+            await Start();
+            await Checkpointed(Store.Put("jobs/a", "jobs/b"), lagging: 0, explicitPartitions: 0);
+            var (a, b) = (Operations.Only("jobs/a"), Operations.Only("jobs/b"));
+
+            await Local.Txn(
+                new() { Success = { Operations.Delete(a), Operations.Delete(b), Operations.Put(b, []) } },
+                TestContext.Current.CancellationToken);
+            Store.Put("jobs/a");
+
+            await ScriptOf("a").Recorder.Receives("jobs/a", "jobs/a", "jobs/a");
+            await ScriptOf("b").Recorder.Receives("jobs/b", "jobs/b", "jobs/b");
+        }
+    }
+
+    public sealed class OnGranary() : ImplicitSubscriptionTests(Product.Granary);
+
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
+    public sealed class OnEtcd() : ImplicitSubscriptionTests(Product.Etcd);
 }

@@ -1,12 +1,13 @@
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Granary.Streams.Subscribers;
+using Granary.TestSupport;
 using Orleans.Streams;
 
 namespace Granary.Streams.Tests;
 
 /// <summary>Subscriptions of grains outlive activations and silos.</summary>
-public sealed class RecoveryTests : SiloTest
+public abstract class RecoveryTests(Product? separate) : SiloTest(separate)
 {
     [Fact]
     public async Task An_event_activates_the_grain_and_waits_until_it_has_resumed()
@@ -53,7 +54,7 @@ public sealed class RecoveryTests : SiloTest
 
         Store.Delete("o");
         Store.Put("a/2");
-        await Recorder.Until("the subscription is stored again", () => Store.Read(ReservedKeys.Subscriptions).Count == 1);
+        await Recorder.Until("the subscription is stored again", () => Store.Read(ReservedKeys.Default.Subscriptions).Count == 1);
         await Restart(() => Store.Put("a/3"));
 
         await recorder.ReceivesAtLeastOnce("a/1", "a/2", "a/3");
@@ -91,9 +92,11 @@ public sealed class RecoveryTests : SiloTest
         var names = Keys("g", 48);
         var recorders = await Task.WhenAll(names.Select(name => Subscribe(name, "a/")));
 
-        // Each application silo has a cursor for the registry. Each subscription and each implicit partition has one on one silo.
-        var cursors = 2 + names.Length + (Store.Read(ReservedKeys.ImplicitStarts).Count * PartitionId.Count);
-        await Recorder.Until("each has one owner", () => CursorCounts.ToList() is [> 1, > 1, 0] counts && counts.Sum() == cursors);
+        await Recorder.Until("each has one owner", () =>
+        {
+            var counts = Cluster.Silos.Select(silo => Delivered(silo).Count(static name => !name.EndsWith('*'))).ToList();
+            return counts is [> 0, > 0, _] && counts.Sum() == names.Length;
+        });
 
         var (keys, teams) = (Keys("a/", 40), Keys("t", 16));
         foreach (var key in keys)
@@ -146,7 +149,7 @@ public sealed class RecoveryTests : SiloTest
     {
         await Start();
         var recorder = await Subscribe("g", "a/");
-        var (id, epoch) = (Guid.Empty, Store.Read(ReservedKeys.Subscriptions).Single().ModRevision);
+        var (id, epoch) = (Guid.Empty, Store.Read(ReservedKeys.Default.Subscriptions).Single().ModRevision);
         await In("g", async grain => id = (await StreamOf(grain, "a/").GetAllSubscriptionHandles()).Single().HandleId);
         var revision = Store.Put("a/1");
         await recorder.Receives("a/1");
@@ -165,26 +168,6 @@ public sealed class RecoveryTests : SiloTest
     }
 
     [Fact]
-    public async Task Checkpoints_stop_on_an_idle_store_and_the_last_unsubscription_removes_its_own()
-    {
-        await Start();
-        await Subscribe("g", "");
-        await Checkpointed(Store.Put("a/1"), lagging: 0, explicitPartitions: 1);
-
-        // Each check takes at least 10 ms, so 60 of them span more than two rounds of idle checkpoints.
-        var (revision, unchanged) = (0L, 0);
-        await Recorder.Until("the revision is stable", () =>
-        {
-            (revision, unchanged) = (Store.Revision, Store.Revision == revision ? unchanged + 1 : 0);
-            return unchanged == 60;
-        });
-
-        await In("g", static async grain => await (await StreamOf(grain, "").GetAllSubscriptionHandles()).Single().UnsubscribeAsync());
-        await Checkpointed(0, lagging: 0, explicitPartitions: 0);
-        Assert.Empty(Store.Read(ReservedKeys.Subscriptions));
-    }
-
-    [Fact]
     public async Task The_last_unsubscription_removes_the_checkpoint_while_its_emptied_key_still_exists()
     {
         await Start();
@@ -192,7 +175,7 @@ public sealed class RecoveryTests : SiloTest
         await Checkpointed(Store.Put("a/1"), lagging: 0, explicitPartitions: 1);
 
         // This is the first of the two writes of UnsubscribeAsync.
-        Store.Put(Store.Read(ReservedKeys.Subscriptions).Single().Key.ToStringUtf8());
+        Store.Put(Store.Read(ReservedKeys.Default.Subscriptions).Single().Key.ToStringUtf8());
 
         await Checkpointed(0, lagging: 0, explicitPartitions: 0);
     }
@@ -203,12 +186,13 @@ public sealed class RecoveryTests : SiloTest
         await Start();
         await Subscribe("g", "a/");
         await Checkpointed(Store.Put("a/1"), lagging: 0, explicitPartitions: 1);
-        var checkpoints = Store.Read(ReservedKeys.Checkpoints);
+        var checkpoints = Store.Read(ReservedKeys.Default.Checkpoints);
         await In("g", static async grain => await (await StreamOf(grain, "a/").GetAllSubscriptionHandles()).Single().UnsubscribeAsync());
         await Checkpointed(0, lagging: 0, explicitPartitions: 0);
 
         // A previous owner of the partition can write this late.
-        var late = checkpoints.ExceptBy(Store.Read(ReservedKeys.Checkpoints).Select(static one => one.Key), static one => one.Key).Single();
+        var remaining = Store.Read(ReservedKeys.Default.Checkpoints).Select(static one => one.Key);
+        var late = checkpoints.ExceptBy(remaining, static one => one.Key).Single();
         Store.Put(late.Value.ToByteArray(), late.Key.ToStringUtf8());
 
         await Checkpointed(0, lagging: 0, explicitPartitions: 0);
@@ -220,7 +204,38 @@ public sealed class RecoveryTests : SiloTest
         await Start();
         var recorder = await Subscribe("g", "a/");
         await Checkpointed(Store.Put("a/1"), lagging: 0, explicitPartitions: 1);
-        await Restart(() => Store.Put([.. "{}"u8], Store.Read(ReservedKeys.Checkpoints).Select(static pair => pair.Key.ToStringUtf8())));
+        var keys = Store.Read(ReservedKeys.Default.Checkpoints).Select(static pair => pair.Key.ToStringUtf8());
+        await Restart(() => Store.Put([.. "{}"u8], keys));
         await recorder.Receives("a/1", "a/1");
     }
+
+    public sealed class OnReplicas() : RecoveryTests(separate: null)
+    {
+        [Fact]
+        public async Task Checkpoints_stop_on_an_idle_store_and_the_last_unsubscription_removes_its_own()
+        {
+            await Start();
+            await Subscribe("g", "");
+            await Checkpointed(Store.Put("a/1"), lagging: 0, explicitPartitions: 1);
+
+            // Each check takes at least 10 ms, so 60 of them span more than two rounds of idle checkpoints.
+            var (revision, unchanged) = (0L, 0);
+            await Recorder.Until("the revision is stable", () =>
+            {
+                (revision, unchanged) = (Store.Revision, Store.Revision == revision ? unchanged + 1 : 0);
+                return unchanged == 60;
+            });
+
+            await In("g", static async grain => await (await StreamOf(grain, "").GetAllSubscriptionHandles()).Single().UnsubscribeAsync());
+            await Checkpointed(0, lagging: 0, explicitPartitions: 0);
+            Assert.Empty(Store.Read(ReservedKeys.Default.Subscriptions));
+        }
+    }
+
+    [Trait(Tier.Name, Tier.Native)]
+    public sealed class OnGranary() : RecoveryTests(Product.Granary);
+
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
+    public sealed class OnEtcd() : RecoveryTests(Product.Etcd);
 }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Granary.Streams.Reading;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Providers.Streams.Common;
 using Orleans.Serialization;
@@ -9,7 +10,7 @@ using Orleans.Streams;
 namespace Granary.Streams.Tests;
 
 /// <summary>Orleans' subscription API, for a grain and for a client.</summary>
-public sealed class SubscriptionTests : SiloTest
+public abstract class SubscriptionTests(Product? separate) : SiloTest(separate)
 {
     public static TheoryData<bool> GrainAndClient => [true, false];
 
@@ -25,7 +26,7 @@ public sealed class SubscriptionTests : SiloTest
             provider.GetStream<Commit>(CommitStream.OfPrefix("")).SubscribeAsync(all),
             Stream(provider).SubscribeAsync(prefix)));
         Store.Put([2], "a/1", "b", "a/10");
-        Store.Put("a0", ReservedKeys.Subscriptions + "invalid");
+        Store.Put("a0", ReservedKeys.Default.Subscriptions + "invalid");
         Store.Delete("a/");
 
         await key.Receives("a/1", "a/1");
@@ -109,24 +110,6 @@ public sealed class SubscriptionTests : SiloTest
 
     [Theory]
     [MemberData(nameof(GrainAndClient))]
-    public async Task A_handler_that_fails_until_after_a_compaction_is_notified_of_exactly_the_gap(bool isGrain)
-    {
-        await Start();
-        var (recorder, errors) = (new Recorder { IsFailing = true }, 0);
-        recorder.Before = commit => commit is null && ++errors == 1 ? throw new IOException() : Task.CompletedTask;
-        await As(isGrain, provider => Stream(provider).SubscribeAsync(recorder));
-        var keys = Keys("a/", 20);
-        Array.ForEach(keys, key => Store.Put(new byte[300_000], key));
-        await recorder.IsCalled(4);
-        var compacted = Store.Compact(Store.Put("a/last"));
-        recorder.IsFailing = false;
-
-        await Recorder.Until("the last event", () => recorder.Entries.Contains("a/last"));
-        await recorder.Receives([.. keys[..Math.Max(1, recorder.Commits.Count - 1)], $"compacted to {compacted}", "a/last"]);
-    }
-
-    [Theory]
-    [MemberData(nameof(GrainAndClient))]
     public async Task The_error_handler_can_resume_at_a_later_revision(bool isGrain)
     {
         await Start();
@@ -179,43 +162,72 @@ public sealed class SubscriptionTests : SiloTest
         await recorder.Receives("a/1");
     }
 
-    [Fact]
-    public async Task Without_the_opt_in_only_clients_subscribe_and_nothing_is_stored_or_left_open()
-    {
-        IsPlain = true;
-        await Start();
-        var denied = await Assert.ThrowsAsync<InvalidOperationException>(() => Cluster.Client.GetGrain<IAuditGrain>("a").FollowKey("k"));
-        Assert.Contains("AddGranaryDurableSubscriptions", denied.Message, StringComparison.Ordinal);
-        Assert.Equal([0], CursorCounts);
-
-        var provider = Cluster.Silos[0].ServiceProvider.GetRequiredService<IClusterClient>().GetStreamProvider(CommitStream.ProviderName);
-        var recorder = new Recorder();
-        var handle = await Stream(provider).SubscribeAsync(recorder);
-        Store.Put("a/1");
-        await recorder.Receives("a/1");
-        await handle.UnsubscribeAsync();
-        await Recorder.Until("the cursor is closed", () => CursorCounts.Sum() == 0);
-        Assert.Equal(2, Store.Revision);
-    }
-
-    [Fact]
-    public async Task Invalid_uses_are_rejected()
-    {
-        await Start();
-        var provider = Cluster.Client.GetStreamProvider(CommitStream.ProviderName);
-        Assert.Throws<ArgumentException>(static () => CommitStream.OfKey(""));
-        Assert.Throws<ArgumentException>(() => provider.GetStream<string>(CommitStream.OfKey("k")));
-        Assert.Throws<ArgumentException>(() => provider.GetStream<Commit>("unknown", "k"));
-        await Assert.ThrowsAsync<ArgumentException>(() => Stream(provider).SubscribeAsync(new Recorder(), new EventSequenceTokenV2(1)));
-        await Assert.ThrowsAsync<NotSupportedException>(() => Stream(provider).SubscribeAsync(new Recorder(), null, "filter"));
-        await Assert.ThrowsAsync<InvalidOperationException>(() => Stream(provider).OnNextAsync(new Commit(1, [], null)));
-    }
-
     private static IAsyncStream<Commit> Stream(IStreamProvider provider) => provider.GetStream<Commit>(CommitStream.OfPrefix("a/"));
 
     private Task As(bool isGrain, Func<IStreamProvider, Task> action) => isGrain
         ? In("g", grain => action(grain.GetStreamProvider(CommitStream.ProviderName)))
         : action(Cluster.Client.GetStreamProvider(CommitStream.ProviderName));
+
+    public sealed class OnReplicas() : SubscriptionTests(separate: null)
+    {
+        [Theory]
+        [MemberData(nameof(GrainAndClient))]
+        public async Task A_handler_that_fails_until_after_a_compaction_is_notified_of_exactly_the_gap(bool isGrain)
+        {
+            await Start();
+            var (recorder, errors) = (new Recorder { IsFailing = true }, 0);
+            recorder.Before = commit => commit is null && ++errors == 1 ? throw new IOException() : Task.CompletedTask;
+            await As(isGrain, provider => Stream(provider).SubscribeAsync(recorder));
+            var keys = Keys("a/", 20);
+            Array.ForEach(keys, key => Store.Put(new byte[300_000], key));
+            await recorder.IsCalled(4);
+            var compacted = Store.Compact(Store.Put("a/last"));
+            recorder.IsFailing = false;
+
+            await Recorder.Until("the last event", () => recorder.Entries.Contains("a/last"));
+            await recorder.Receives([.. keys[..Math.Max(1, recorder.Commits.Count - 1)], $"compacted to {compacted}", "a/last"]);
+        }
+
+        [Fact]
+        public async Task Without_the_opt_in_only_clients_subscribe_and_nothing_is_stored_or_left_open()
+        {
+            IsPlain = true;
+            await Start();
+            var grain = Cluster.Client.GetGrain<IAuditGrain>("a");
+            var denied = await Assert.ThrowsAsync<InvalidOperationException>(() => grain.FollowKey("k"));
+            Assert.Contains("AddGranaryDurableSubscriptions", denied.Message, StringComparison.Ordinal);
+            Assert.Equal([0], CursorCounts);
+
+            var hosted = Cluster.Silos[0].ServiceProvider.GetRequiredService<IClusterClient>();
+            var provider = hosted.GetStreamProvider(CommitStream.ProviderName);
+            var recorder = new Recorder();
+            var handle = await Stream(provider).SubscribeAsync(recorder);
+            Store.Put("a/1");
+            await recorder.Receives("a/1");
+            await handle.UnsubscribeAsync();
+            await Recorder.Until("the cursor is closed", () => CursorCounts.Sum() == 0);
+            Assert.Equal(2, Store.Revision);
+        }
+
+        [Fact]
+        public async Task Invalid_uses_are_rejected()
+        {
+            await Start();
+            var provider = Cluster.Client.GetStreamProvider(CommitStream.ProviderName);
+            Assert.Throws<ArgumentException>(static () => CommitStream.OfKey(""));
+            Assert.Throws<ArgumentException>(() => provider.GetStream<string>(CommitStream.OfKey("k")));
+            Assert.Throws<ArgumentException>(() => provider.GetStream<Commit>("unknown", "k"));
+            await Assert.ThrowsAsync<ArgumentException>(() => Stream(provider).SubscribeAsync(new Recorder(), new EventSequenceTokenV2(1)));
+            await Assert.ThrowsAsync<NotSupportedException>(() => Stream(provider).SubscribeAsync(new Recorder(), null, "filter"));
+            await Assert.ThrowsAsync<InvalidOperationException>(() => Stream(provider).OnNextAsync(new Commit(1, [], null)));
+        }
+    }
+
+    public sealed class OnGranary() : SubscriptionTests(Product.Granary);
+
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Etcd)]
+    public sealed class OnEtcd() : SubscriptionTests(Product.Etcd);
 
     private sealed class BatchRecorder : ConcurrentQueue<IList<SequentialItem<Commit>>>, IAsyncBatchObserver<Commit>
     {

@@ -6,6 +6,8 @@ namespace Granary.TestSupport;
 /// <summary>A member that runs <c>Granary.TestShop</c>, and the calls that tests make to that application.</summary>
 public sealed class ShopInstance
 {
+    private const string WithoutShipments = "SHOP_WITHOUT_SHIPMENTS";
+
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Extended };
 
     private readonly string _url = $"http://127.0.0.1:{LoopbackPorts.Take()}/";
@@ -37,6 +39,9 @@ public sealed class ShopInstance
 
     public async Task<long> Count(string cart) => long.Parse(await Call("count", cart), CultureInfo.InvariantCulture);
 
+    /// <summary>For a release on a separate store, where it has only the subscription of the providers.</summary>
+    public void LeaveOutShipments() => Server.Variables[WithoutShipments] = "true";
+
     public Task Order(string id) => Put($"orders/{id}");
 
     public async Task Put(string key) =>
@@ -44,10 +49,10 @@ public sealed class ShopInstance
 
     public Task AwaitKey(string key) => AwaitPut(key, afterVersion: 0);
 
-    /// <summary>Waits until both kinds of subscription have delivered an order. Only one kind works without a replica.</summary>
+    /// <summary>Waits until both kinds of subscription have delivered an order.</summary>
     public async Task AwaitOrder(string id)
     {
-        await (RemoteStore is null ? AwaitKey($"shipped/{id}") : Task.CompletedTask);
+        await (Server.Variables.ContainsKey(WithoutShipments) ? Task.CompletedTask : AwaitKey($"shipped/{id}"));
         await AwaitKey($"billed/{id}");
     }
 

@@ -17,8 +17,8 @@ namespace Granary.Hosting.InProcess;
 /// Executes the txns of the stream provider. They are the server's own, and bypass the request pipeline, which would reject them on a
 /// learner and thereby stall the subscribers there.
 /// </summary>
-internal sealed class StreamStore(Keyspace keyspace, ILeadership leadership, OtherReplicas replicas, RequestDeadlines deadlines)
-    : IStreamStore
+internal sealed class StreamStore(
+    Keyspace keyspace, ILeadership leadership, LocalMember member, OtherReplicas replicas, RequestDeadlines deadlines) : IStreamStore
 {
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(1));
 
@@ -36,7 +36,9 @@ internal sealed class StreamStore(Keyspace keyspace, ILeadership leadership, Oth
         RequestContext.Clear();
         try
         {
-            return await deadlines.Run(deadline => Retry(request, deadline), cancellationToken);
+            var response = await deadlines.Run(deadline => Retry(request, deadline), cancellationToken);
+            member.Complete(response.Header);
+            return response;
         }
         catch (RequestExpiredException)
         {

@@ -3,32 +3,37 @@ using Granary.Orleans.Server.Deployments;
 using Granary.Streams;
 using Granary.Streams.Delivery;
 using Granary.Streams.Hosting;
+using Granary.Streams.Reading;
 using Granary.Streams.Registry;
+using Granary.Streams.Remote;
 using Granary.Streams.Subscribers;
 using Orleans.Metadata;
 using Orleans.Streams;
 
 namespace Granary.Orleans.Server.KeyStreams;
 
-/// <summary>Lets the application's grains subscribe to keys. Any silo can host such a grain, and those with a replica deliver.</summary>
+/// <summary>Lets the application's grains and services subscribe to keys, wherever its store is.</summary>
 internal static class KeyStreamComposition
 {
     public static void AddTo(ISiloBuilder silo)
     {
         var services = silo.AddSubscribingGrains().Services;
         ProtobufCodec.AddTo(services).AddSingleton(new ProtobufCodec { IsOnlyForGranary = true });
-        services.AddSingleton<IStreamStore, ClientStreamStore>().AddSingleton<ImplicitBindings>().AddSingleton<SubscriptionMetrics>();
-        services.AddSingleton<KeyStreamProvider, GrainKeyStreams>().AddKeyedSingleton<IStreamProvider>(
+        services.AddSingleton<ClientStreamStore>().AddSingleton<IStreamStore>(static all => all.GetRequiredService<ClientStreamStore>());
+        services.AddSingleton<ImplicitBindings>().AddSingleton<SubscriptionMetrics>().AddSingleton<PartitionOwnership>();
+        services.AddClientSubscriber().AddSingleton<KeyStreamProvider, GrainKeyStreams>().AddKeyedSingleton<IStreamProvider>(
             CommitStream.ProviderName, static (provider, _) => provider.GetRequiredService<KeyStreamProvider>());
-        services.AddSingleton<IGrainPropertiesProvider, ReplicaProperties>().AddSingleton<PartitionOwnership>();
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ReplicaDelivery>();
+
+        // The subscriptions of services use the client even beside a replica, because it outlasts a restart of the server.
+        services.AddSingleton<IChangeSource>(static provider =>
+            ActivatorUtilities.CreateInstance<ClientSource>(provider, provider.GetRequiredService<IStreamStore>().Keys));
+
+        services.AddSingleton<IGrainPropertiesProvider>(static provider => new DeliveryProperties(HasReplica(provider)));
+        services.AddSingleton<ReplicaDelivery>().AddSingleton<RemoteDelivery>().AddSingleton<RunningAgent>();
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => HasReplica(provider)
+            ? provider.GetRequiredService<ReplicaDelivery>()
+            : provider.GetRequiredService<RemoteDelivery>());
     }
 
-    private sealed class ReplicaProperties(Deployment deployment) : IGrainPropertiesProvider
-    {
-        private readonly DeliveryProperties? _properties = deployment.Server is null ? null : new();
-
-        public void Populate(Type grainClass, GrainType grainType, Dictionary<string, string> properties) =>
-            _properties?.Populate(grainClass, grainType, properties);
-    }
+    private static bool HasReplica(IServiceProvider services) => services.GetRequiredService<Deployment>().Server is not null;
 }

@@ -8,12 +8,9 @@ namespace Granary.Orleans.Server.KeyStreams;
 
 /// <summary>Delivers the changes of this process's replica to the application's grains, with an agent for each run of the server.</summary>
 internal sealed partial class ReplicaDelivery(
-    ApplicationStore store, ImplicitBindings bindings, IServiceProvider services, ILogger<ReplicaDelivery> logger)
+    ApplicationStore store, ClientStreamStore keys, ImplicitBindings bindings, IServiceProvider services, ILogger<ReplicaDelivery> logger)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
-    // An instance's store serves this one a little before its silo is active.
-    private static readonly TimeSpan ReplicaTimeout = TimeSpan.FromSeconds(15);
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -21,13 +18,6 @@ internal sealed partial class ReplicaDelivery(
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        if (store.Server is null)
-        {
-            // A silo that fails once it is active delays the next one's join.
-            lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.BecomeActive - 1, RequireReplica);
-            return;
-        }
-
         lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.ApplicationServices - 1, RecordStarts);
         lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.Active, Start, Stop);
     }
@@ -75,21 +65,6 @@ internal sealed partial class ReplicaDelivery(
         return Task.CompletedTask;
     }
 
-    private async Task RequireReplica(CancellationToken cancellationToken)
-    {
-        var manifests = services.GetRequiredService<IClusterManifestProvider>();
-        for (var waited = TimeSpan.Zero; bindings.All is [var first, ..] && !GrainKeyStreams.HasReplica(manifests); waited += PollInterval)
-        {
-            if (waited > ReplicaTimeout)
-            {
-                throw new OrleansConfigurationException(
-                    $"The subscription of the grain type {first.Type} to '{first.Namespace}' {GrainKeyStreams.NoReplica}");
-            }
-
-            await Task.Delay(PollInterval, cancellationToken);
-        }
-    }
-
     private async Task Stop(CancellationToken cancellationToken)
     {
         await _stopping.CancelAsync();
@@ -127,6 +102,9 @@ internal sealed partial class ReplicaDelivery(
         {
             await agent.StartAsync(ending.Token);
             run.Services.GetRequiredService<RunningAgent>().Agent = agent;
+
+            // The claim only guides other instances, so no delivery waits for it. After a failure, the next start repeats it.
+            keys.TakeDefaultKeys(ending.Token).Ignore();
             await agent.ExecuteTask!;
         }
         catch (OperationCanceledException) when (ending.IsCancellationRequested)

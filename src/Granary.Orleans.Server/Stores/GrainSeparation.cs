@@ -14,12 +14,13 @@ namespace Granary.Orleans.Server.Stores;
 internal static class GrainSeparation
 {
     private static readonly HashSet<Assembly> OfStore =
-        [typeof(KeyRangeOptions).Assembly, typeof(GranaryServer).Assembly, typeof(DurableSubscriptionOptions).Assembly];
+        [typeof(KeyRangeOptions).Assembly, typeof(GranaryServer).Assembly, typeof(GranaryStreamsExtensions).Assembly];
 
     // The further ones that a plain member has grains from.
     private static readonly HashSet<Assembly> Libraries =
     [
         typeof(Silo).Assembly, typeof(IStreamProvider).Assembly, typeof(MemoryGrainStorage).Assembly, typeof(DashboardOptions).Assembly,
+        typeof(DurableSubscriptionOptions).Assembly,
     ];
 
     public static void KeepApplication(ISiloBuilder silo)

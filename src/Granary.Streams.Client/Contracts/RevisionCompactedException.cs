@@ -19,6 +19,13 @@ public sealed class RevisionCompactedException : DataNotAvailableException
             + "Events in between may be lost: read the keys again.") =>
         (RequestedRevision, CompactedRevision) = (requestedRevision, compactedRevision);
 
+    private RevisionCompactedException(string message, long requestedRevision, long compactedRevision)
+        : base(message)
+    {
+        RequestedRevision = requestedRevision;
+        CompactedRevision = compactedRevision;
+    }
+
     /// <summary>The first revision whose events the subscriber may have missed.</summary>
     [Id(0)]
     public long RequestedRevision { get; }
@@ -26,4 +33,17 @@ public sealed class RevisionCompactedException : DataNotAvailableException
     /// <summary>The oldest revision that is still available.</summary>
     [Id(1)]
     public long CompactedRevision { get; }
+
+    /// <summary>
+    /// Whether the store was restored or replaced instead. Discard the revisions that you have kept, because it will use them again.
+    /// </summary>
+    [Id(2)]
+    public bool IsAfterReset { get; init; }
+
+    internal static RevisionCompactedException OfReset(long requestedRevision, long nextRevision)
+    {
+        var message = $"The store was restored or replaced, and the subscription continues at revision {nextRevision}. "
+            + "Read the keys again.";
+        return new RevisionCompactedException(message, requestedRevision, nextRevision) { IsAfterReset = true };
+    }
 }

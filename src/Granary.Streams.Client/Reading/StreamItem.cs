@@ -17,6 +17,13 @@ internal sealed record StreamItem([property: Id(0)] long Revision, [property: Id
     [Id(4)]
     public long BufferedAt { get; init; }
 
+    /// <summary>Whether this is a gap that a restore or a replacement of the store has left.</summary>
+    [Id(5)]
+    public bool IsReset { get; init; }
+
+    /// <summary>Returns the gap between a subscriber's position before a reset of the store, and a revision after it.</summary>
+    public static StreamItem OfReset(long from, long next) => new(from, new ItemPosition(next), Commit: null) { IsReset = true };
+
     public static StreamItem Of(long revision, List<Event> events, string? traceParent)
     {
         var commit = new Commit(revision, events.ToArray(), traceParent);
@@ -27,4 +34,9 @@ internal sealed record StreamItem([property: Id(0)] long Revision, [property: Id
             BufferedAt = traceParent is null ? 0 : DateTime.UtcNow.Ticks,
         };
     }
+
+    /// <summary>Returns the error that stands for a gap.</summary>
+    public RevisionCompactedException ToError() => IsReset
+        ? RevisionCompactedException.OfReset(Revision, Next.Revision)
+        : new RevisionCompactedException(Revision, Next.Revision);
 }

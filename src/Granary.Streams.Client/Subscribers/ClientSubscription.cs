@@ -11,6 +11,10 @@ internal sealed class ClientSubscription(
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
+    // The store that the position belongs to, and the highest revision that it has reported. A token can be in the future.
+    private ulong? _clusterId;
+    private long _highest;
+
     public StreamId Stream => stream;
 
     public Consumer Consumer { get; } = new(grain: default, stream, handler, logger);
@@ -36,7 +40,7 @@ internal sealed class ClientSubscription(
         {
             try
             {
-                batch ??= await reader.Read(stream, from, cancellationToken);
+                batch ??= CheckStore(from, await reader.Read(stream, from, cancellationToken));
                 await Consumer.Consume(batch, cancellationToken);
                 from = batch.Next;
                 batch = null;
@@ -64,6 +68,29 @@ internal sealed class ClientSubscription(
         }
 
         Close(reader).Ignore();
+    }
+
+    /// <summary>Replaces a batch with a gap if its store has another cluster ID, or has gone back to an earlier revision.</summary>
+    private StreamBatch CheckStore(ItemPosition from, StreamBatch batch)
+    {
+        if (batch.Store is { } store)
+        {
+            var isReset = _clusterId is not null && (store.ClusterId != _clusterId || store.Revision < _highest);
+            _clusterId = store.ClusterId;
+            _highest = store.Revision;
+            if (isReset)
+            {
+                Consumer.Position = default;
+                return new StreamBatch(from, [StreamItem.OfReset(from.Revision, store.Revision + 1)]);
+            }
+        }
+
+        if (from.IsBefore(batch.Next))
+        {
+            _highest = Math.Max(_highest, batch.Next.Revision - 1);
+        }
+
+        return batch;
     }
 
     private StreamBatch ToRetry(StreamBatch failed)

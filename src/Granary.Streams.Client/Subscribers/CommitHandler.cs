@@ -23,7 +23,7 @@ internal sealed class CommitHandler
     {
         if (items[0] is { Commit: null } gap)
         {
-            var error = new RevisionCompactedException(gap.Revision, gap.Next.Revision);
+            var error = gap.ToError();
             await (_single?.OnErrorAsync(error) ?? _batch!.OnErrorAsync(error));
             return gap.Next;
         }

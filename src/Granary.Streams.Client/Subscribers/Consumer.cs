@@ -31,9 +31,14 @@ internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHan
             cancellationToken.ThrowIfCancellationRequested();
             var attempt = i == 0 ? batch.Failures + 1 : 1;
             Position = await Handler.Handle(new ArraySegment<StreamItem>(batch.Items)[i..], new DeliverySpans(grain, stream), attempt);
-            if (item.Commit is null)
+
+            // Orleans' default error handler does nothing.
+            if (item.IsReset)
             {
-                // Orleans' default error handler does nothing.
+                LogReset(logger, stream, item.Next.Revision);
+            }
+            else if (item.Commit is null)
+            {
                 LogCompacted(logger, stream, item.Revision, item.Next.Revision);
             }
         }
@@ -49,4 +54,7 @@ internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHan
         LogLevel.Warning,
         "A subscriber of stream {Stream} needed revision {Revision}, but the store is compacted to {Compacted}. Retain more history.")]
     private static partial void LogCompacted(ILogger logger, StreamId stream, long revision, long compacted);
+
+    [LoggerMessage(2, LogLevel.Warning, "The store was restored or replaced. A subscriber of stream {Stream} continues at {Revision}.")]
+    private static partial void LogReset(ILogger logger, StreamId stream, long revision);
 }

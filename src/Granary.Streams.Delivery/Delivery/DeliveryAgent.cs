@@ -23,6 +23,7 @@ internal sealed partial class DeliveryAgent(
     private readonly Lock _gate = new();
     private readonly PartitionTable _table = new(ownership, checkpoints, services);
     private readonly RevisionAges _ages = new(TimeProvider.System);
+    private readonly ByteString _resetKey = ByteString.CopyFromUtf8(registry.Keys.Reset);
 
     // Follows the keys of the explicit subscriptions. A change is acknowledged once it is in the table.
     private IStreamCursor? _changes;
@@ -49,6 +50,15 @@ internal sealed partial class DeliveryAgent(
         lock (_gate)
         {
             return new SubscriptionReport(_table.ListStates(), revision, _ages);
+        }
+    }
+
+    /// <summary>Returns the explicit subscriptions of the whole cluster, also after the agent has stopped.</summary>
+    public Subscription[] ListSubscriptions()
+    {
+        lock (_gate)
+        {
+            return [.. _table.Subscriptions];
         }
     }
 
@@ -116,9 +126,10 @@ internal sealed partial class DeliveryAgent(
 
     private async Task LoadSubscriptions(CancellationToken cancellationToken)
     {
-        var (pairs, revision) = await services.Source.ReadAll(ReservedKeys.AllSubscriptions, cancellationToken);
+        var (pairs, revision) = await services.Source.ReadAll(registry.Keys.AllSubscriptions, cancellationToken);
         lock (_gate)
         {
+            _table.SetReset(pairs.Find(pair => pair.Key == _resetKey)?.ModRevision ?? 0);
             var removed = _table.Keys.ToHashSet();
             foreach (var pair in pairs)
             {
@@ -137,7 +148,7 @@ internal sealed partial class DeliveryAgent(
             }
 
             _changes?.Dispose();
-            _changes = services.Source.Open(ReservedKeys.AllSubscriptions, revision + 1);
+            _changes = services.Source.Open(registry.Keys.AllSubscriptions, revision + 1);
         }
     }
 
@@ -158,6 +169,11 @@ internal sealed partial class DeliveryAgent(
                 foreach (var change in batch.Items.SelectMany(static item => item.Commit!.Events))
                 {
                     var (key, isDelete) = (change.Kv.Key, change.Type == Event.Types.EventType.Delete);
+                    if (key == _resetKey && !isDelete)
+                    {
+                        _table.SetReset(change.Kv.ModRevision);
+                    }
+
                     deleted.Remove(key);
                     if (isDelete && _table.RestOf(key) is { } rest)
                     {

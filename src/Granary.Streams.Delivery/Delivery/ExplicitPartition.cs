@@ -19,7 +19,10 @@ internal sealed class ExplicitPartition(PartitionId id, Checkpoint? stored, Deli
             previous.Dispose();
         }
 
-        var cursor = services.Source.Open(CommitStream.KeysOf(subscription.Stream), from, scanFrom);
+        // A later subscription may ask for the history that the restored store has.
+        var keys = CommitStream.KeysOf(subscription.Stream);
+        var cursor = subscription.Epoch < services.ResetRevision ? services.OpenAtReset(keys, from) : null;
+        cursor ??= services.Source.Open(keys, from, scanFrom);
         var delivery = new GrainDelivery(subscription, cursor, services);
         _deliveries.Add(subscription.Id, delivery);
         delivery.Start(CountBatch);

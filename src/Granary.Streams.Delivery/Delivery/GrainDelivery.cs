@@ -74,13 +74,13 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
                 batch = batch.From.IsBefore(_isolateUntil) ? batch with { Items = batch.Items[..1] } : batch;
                 hasAdvanced = await Attempt(batch, acknowledged, cancellationToken);
             }
-            catch (Exception) when (cancellationToken.IsCancellationRequested)
+            catch (Exception) when (cancellationToken.IsCancellationRequested || batch is null)
             {
-                // The delivery has been stopped.
+                // The delivery has been stopped, or its source has failed, which stops the agent.
             }
-            catch (Exception exception) when (batch is not null)
+            catch (Exception exception)
             {
-                RecordFailure(batch.Items, StreamRetries.Summarize(exception), isOfHandler: false);
+                RecordFailure(batch!.Items, StreamRetries.Summarize(exception), isOfHandler: false);
                 services.Retries.Log(exception, _failure!.Count, subscription.Stream, subscription.Grain.ToString());
             }
 
@@ -124,6 +124,7 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
         batch = batch with
         {
             From = _skippedFrom ?? batch.From,
+            ResetRevision = services.ResetRevision,
             Failures = _failure?.Count ?? 0,
             HandlerFailures = _failure?.HandlerCount ?? 0,
         };

@@ -21,6 +21,7 @@ internal sealed partial class ImplicitPartition : Partition
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(1);
 
     private readonly ImplicitBinding _binding;
+    private readonly KeyRange _keys;
     private readonly DeliveryServices _services;
     private readonly IStreamCursor _cursor;
     private readonly CancellationTokenSource _stopping = new();
@@ -35,8 +36,10 @@ internal sealed partial class ImplicitPartition : Partition
     public ImplicitPartition(PartitionId id, ImplicitBinding binding, Checkpoint stored, DeliveryServices services)
         : base(id, stored)
     {
-        (_binding, _services) = (binding, services);
-        _cursor = services.Source.Open(KeyRange.OfPrefix(binding.Prefix), stored.Next);
+        _binding = binding;
+        _keys = KeyRange.OfPrefix(binding.Prefix);
+        _services = services;
+        _cursor = Open(_keys, stored.Next, deletion: null);
         foreach (var grain in stored.Lagging)
         {
             Deliver(new IdSpan(grain.Id), grain.Next, until: stored.Revision - 1);
@@ -128,18 +131,24 @@ internal sealed partial class ImplicitPartition : Partition
     /// <summary>Starts a delivery within a gap for each grain that may have missed an event. Its cursor then reports the gap.</summary>
     private async Task RouteGap(StreamItem gap, CancellationToken cancellationToken)
     {
-        LogCompacted(_services.Logger, Id, gap.Revision, gap.Next.Revision);
+        if (!gap.IsReset)
+        {
+            LogCompacted(_services.Logger, Id, gap.Revision, gap.Next.Revision);
+        }
+
         _services.Metrics.CountGap(Id.Type);
         if (_services.Options.Value.OnImplicitGap is { } notify)
         {
-            await notify(_binding.Namespace, new RevisionCompactedException(gap.Revision, gap.Next.Revision));
+            await notify(_binding.Namespace, gap.ToError());
         }
 
-        var keys = KeyRange.OfPrefix(_binding.Prefix);
-        while (await ReadOldest(keys) is [.., var last] page)
+        // The grain of a prefix may have missed a deletion, even if its remaining keys are unchanged. A reset may have changed any key.
+        var changedFrom = _binding.IsPerKey && !gap.IsReset ? gap.Revision : 0;
+        var revision = gap.IsReset ? gap.Next.Revision - 1 : gap.Next.Revision;
+        var keys = _keys;
+        while (await ReadKeys(keys, revision) is [.., var last] page)
         {
-            // The grain of a prefix may have missed a deletion, even if its remaining keys are unchanged.
-            foreach (var pair in page.Where(pair => IsOwn(pair.Key) && (!_binding.IsPerKey || pair.ModRevision >= gap.Revision)))
+            foreach (var pair in page.Where(pair => IsOwn(pair.Key) && pair.ModRevision >= changedFrom))
             {
                 await Route(pair.Key, gap.Revision, gap.Next.Revision - 1, deletion: null, cancellationToken);
             }
@@ -148,19 +157,19 @@ internal sealed partial class ImplicitPartition : Partition
         }
     }
 
-    /// <summary>Reads a page of keys as of the compacted revision.</summary>
-    private Task<List<KeyValue>> ReadOldest(KeyRange keys)
+    private Task<List<KeyValue>> ReadKeys(KeyRange keys, long revision)
     {
         // The lock keeps the replica from being read after Dispose.
         lock (_gate)
         {
             _stopping.Token.ThrowIfCancellationRequested();
-            return _services.Source.ReadOldest(keys, KeysPerPage, _stopping.Token);
+            return _services.Source.ReadKeys(keys, revision, KeysPerPage, _stopping.Token);
         }
     }
 
     private bool IsOwn(ByteString key) =>
-        _binding.NameOf(key.Span) is { IsEmpty: false } grain && PartitionId.IndexOf(grain) == Id.Index && !ReservedKeys.Contains(key);
+        _binding.NameOf(key.Span) is { IsEmpty: false } grain && PartitionId.IndexOf(grain) == Id.Index
+        && !ReservedKeys.Default.Contains(key);
 
     private async ValueTask Route(ByteString key, long from, long until, StreamItem? deletion, CancellationToken cancellationToken)
     {
@@ -224,8 +233,8 @@ internal sealed partial class ImplicitPartition : Partition
     private IStreamCursor Open(KeyRange keys, long from, StreamItem? deletion)
     {
         return deletion is not null && _services.Source.IsOnlyDeleted(keys.Start, from)
-            ? _services.Source.Open(keys, from, from + 1, deletion)
-            : _services.Source.Open(keys, from);
+            ? _services.Source.Open(keys, from, from + 1, deletion, _keys)
+            : _services.OpenAtReset(keys, from, _keys) ?? _services.Source.Open(keys, from, within: _keys);
     }
 
     /// <summary>

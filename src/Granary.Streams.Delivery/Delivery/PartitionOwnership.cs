@@ -22,15 +22,13 @@ internal sealed class PartitionOwnership(
 
     public bool IsOwned(PartitionId partition)
     {
-        var weight = Weight(local.SiloAddress, partition);
-        return DeliveryProperties.CanDeliver(manifests.LocalGrainManifest, partition) && !ActiveSilos().Any(silo =>
-            Weight(silo.Key, partition) > weight
-            && !_suspects.ContainsKey(silo.Key)
-            && DeliveryProperties.CanDeliver(silo.Value, partition));
+        var own = Weigh(local.SiloAddress, manifests.LocalGrainManifest, partition);
+        var others = ActiveSilos().Where(silo => !_suspects.ContainsKey(silo.Key));
+        return own > 0 && others.All(silo => Weigh(silo.Key, silo.Value, partition) <= own);
     }
 
     /// <summary>Whether any active silo can deliver a partition.</summary>
-    public bool HasOwner(PartitionId partition) => ActiveSilos().Any(silo => DeliveryProperties.CanDeliver(silo.Value, partition));
+    public bool HasOwner(PartitionId partition) => ActiveSilos().Any(silo => DeliveryProperties.RankOf(silo.Value, partition) > 0);
 
     /// <summary>Starts the loops that call <paramref name="changed"/> whenever the assignment may have changed.</summary>
     public Task[] Watch(Action changed, CancellationToken cancellationToken)
@@ -86,5 +84,10 @@ internal sealed class PartitionOwnership(
         return manifests.Current.Silos.Where(silo => members.GetSiloStatus(silo.Key) == SiloStatus.Active);
     }
 
-    private static uint Weight(SiloAddress silo, PartitionId partition) => StableHash.ComputeHash($"{partition} {silo.ToParsableString()}");
+    // The rank decides first, and among equal ranks the hash. Zero means that the silo cannot deliver the partition.
+    private static long Weigh(SiloAddress silo, GrainManifest manifest, PartitionId partition)
+    {
+        long rank = DeliveryProperties.RankOf(manifest, partition);
+        return rank == 0 ? 0 : (rank << 32) | StableHash.ComputeHash($"{partition} {silo.ToParsableString()}");
+    }
 }

@@ -17,6 +17,8 @@ internal sealed class PartitionTable(PartitionOwnership ownership, CheckpointSto
     /// <summary>The keys of the explicit subscriptions.</summary>
     public IEnumerable<ByteString> Keys => _subscriptions.Keys;
 
+    public IEnumerable<Subscription> Subscriptions => _subscriptions.Values;
+
     public void AddImplicit(ImplicitBinding binding, long start)
     {
         foreach (var id in Enumerable.Range(0, PartitionId.Count).Select(binding.Partition))
@@ -90,7 +92,24 @@ internal sealed class PartitionTable(PartitionOwnership ownership, CheckpointSto
         return states;
     }
 
+    /// <summary>Starts all partitions again from their checkpoints, if the revision of the store's last reset has changed.</summary>
+    public void SetReset(long revision)
+    {
+        if (revision != services.ResetRevision)
+        {
+            StopOwned();
+            services.ResetRevision = revision;
+            Rebalance();
+        }
+    }
+
     public void StopAll()
+    {
+        StopOwned();
+        _known.Clear();
+    }
+
+    private void StopOwned()
     {
         foreach (var partition in _owned.Values)
         {
@@ -98,7 +117,6 @@ internal sealed class PartitionTable(PartitionOwnership ownership, CheckpointSto
         }
 
         _owned.Clear();
-        _known.Clear();
     }
 
     private void Assign(PartitionId id)

@@ -18,7 +18,10 @@ internal interface IChangeSource
 
     /// <summary>Opens a cursor at the start of a revision, which may be compacted or in the future.</summary>
     /// <param name="scanFrom">A later revision, if the stream has nothing but <paramref name="first"/> before it.</param>
-    IStreamCursor Open(KeyRange keys, long from, long? scanFrom = null, StreamItem? first = null);
+    /// <param name="within">
+    /// The range of an implicit subscription, whose cursors should share their reads. Its own cursor is always read promptly.
+    /// </param>
+    IStreamCursor Open(KeyRange keys, long from, long? scanFrom = null, StreamItem? first = null, KeyRange? within = null);
 
     /// <summary>Whether a revision that has deleted a key is known not to have put it again.</summary>
     bool IsOnlyDeleted(ByteString key, long revision);
@@ -29,6 +32,6 @@ internal interface IChangeSource
     /// <summary>Returns all key-values of a range at one recent revision.</summary>
     Task<(List<KeyValue> Pairs, long Revision)> ReadAll(KeyRange keys, CancellationToken cancellationToken);
 
-    /// <summary>Returns the first keys of a range, without values, as of the compacted revision.</summary>
-    Task<List<KeyValue>> ReadOldest(KeyRange keys, int limit, CancellationToken cancellationToken);
+    /// <summary>Returns the first keys of a range, without values, as of a revision. If that is compacted, uses a later one.</summary>
+    Task<List<KeyValue>> ReadKeys(KeyRange keys, long revision, int limit, CancellationToken cancellationToken);
 }

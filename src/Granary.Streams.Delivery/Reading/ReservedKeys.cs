@@ -3,23 +3,32 @@ using Granary.Mvcc.Keys;
 
 namespace Granary.Streams.Reading;
 
-/// <summary>The keys in which durable subscriptions are stored.</summary>
-internal static class ReservedKeys
+/// <summary>The keys in which the durable subscriptions of one service are stored.</summary>
+internal sealed class ReservedKeys(string root)
 {
-    public const string Subscriptions = Root + "subscriptions/";
-    public const string ImplicitStarts = Root + "implicit/";
-    public const string Checkpoints = Root + "checkpoints/";
+    /// <summary>The keys of a store's first service, which is the only one whose silos can have replicas.</summary>
+    public static readonly ReservedKeys Default = new("orleans/granary/streams/");
 
-    private const string Root = "orleans/granary/streams/";
+    private readonly ByteString _root = ByteString.CopyFromUtf8(root);
 
-    public static readonly KeyRange AllSubscriptions = Under(Subscriptions);
+    public string Subscriptions => root + "subscriptions/";
 
-    private static readonly ByteString RootBytes = ByteString.CopyFromUtf8(Root);
+    public string ImplicitStarts => root + "implicit/";
+
+    public string Checkpoints => root + "checkpoints/";
+
+    /// <summary>Holds the ID of the service that uses these keys.</summary>
+    public string Service => root + "service";
+
+    /// <summary>Is written after a reset of the store. It is among the subscriptions, because all silos follow those.</summary>
+    public string Reset => Subscriptions + "reset";
+
+    public KeyRange AllSubscriptions => Under(Subscriptions);
 
     public static KeyRange Under(string prefix) => KeyRange.OfPrefix(ByteString.CopyFromUtf8(prefix));
 
-    public static bool Contains(ByteString key) => key.Span.StartsWith(RootBytes.Span);
+    public bool Contains(ByteString key) => key.Span.StartsWith(_root.Span);
 
     /// <summary>Whether a stream omits these keys. Delivering a checkpoint would cause another checkpoint, without end.</summary>
-    public static bool AreHiddenFrom(KeyRange stream) => stream != AllSubscriptions;
+    public bool AreHiddenFrom(KeyRange stream) => !Contains(stream.Start) || stream != AllSubscriptions;
 }

@@ -56,7 +56,7 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
     /// <remarks>A silo's start depends on it, so it waits for the store until the token is canceled.</remarks>
     public async Task<long> StartOf(ImplicitBinding binding, CancellationToken cancellationToken)
     {
-        var key = Only(ReservedKeys.ImplicitStarts + binding.Partition(0).Source);
+        var key = Only(store.Keys.ImplicitStarts + binding.Partition(0).Source);
         var marker = await StartDelays.Retry<KeyValue, TimeoutException>(FindOrWrite, Report, TimeProvider.System, cancellationToken);
         return marker.CreateRevision + 1;
 
@@ -82,16 +82,16 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
         checkpoint.Next > 0 && checkpoint.Next <= writtenAt && checkpoint.Lagging.All(static one => one is { Id.Length: > 0, Next: > 0 });
 
     // A partition without subscriptions can still have keys: an unsubscription empties its key before it deletes it.
-    private static RequestOp DeleteIfUnused(PartitionId partition, long registryRevision) => new()
+    private RequestOp DeleteIfUnused(PartitionId partition, long registryRevision) => new()
     {
         RequestTxn = new TxnRequest
         {
-            Compare = { IsOlderThan(ReservedKeys.Under(SubscriptionRegistry.PrefixOf(partition)), registryRevision) },
+            Compare = { IsOlderThan(ReservedKeys.Under(partition.PrefixIn(store.Keys)), registryRevision) },
             Success = { Delete(KeyOf(partition)) },
         },
     };
 
-    private static KeyRange KeyOf(PartitionId partition) => Only(ReservedKeys.Checkpoints + partition);
+    private KeyRange KeyOf(PartitionId partition) => Only(store.Keys.Checkpoints + partition);
 
     [LoggerMessage(1, LogLevel.Warning, "The stream checkpoint {Partition} is invalid; delivering from the subscriptions' start. {Reason}")]
     private static partial void LogInvalid(ILogger logger, PartitionId partition, string reason);

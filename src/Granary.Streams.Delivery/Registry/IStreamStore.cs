@@ -1,4 +1,5 @@
 using Granary.Protos;
+using Granary.Streams.Reading;
 using Orleans.Runtime;
 
 namespace Granary.Streams.Registry;
@@ -8,6 +9,8 @@ internal interface IStreamStore
 {
     /// <summary>False if this member's replica may have stopped receiving commits.</summary>
     bool HasLeader { get; }
+
+    ReservedKeys Keys => ReservedKeys.Default;
 
     /// <summary>Times the probes of other silos.</summary>
     TimeProvider ProbeClock => TimeProvider.System;

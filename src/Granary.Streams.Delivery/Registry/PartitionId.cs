@@ -1,3 +1,4 @@
+using Granary.Streams.Reading;
 using Orleans.Runtime;
 
 namespace Granary.Streams.Registry;
@@ -15,6 +16,9 @@ internal readonly record struct PartitionId(GrainType Type, string Namespace, in
     public static PartitionId OfExplicit(GrainId grain) => new(grain.Type, "", IndexOf(grain.Key.AsSpan()));
 
     public static int IndexOf(ReadOnlySpan<byte> grainKey) => (int)(StableHash.ComputeHash(grainKey) % Count);
+
+    /// <summary>The prefix of the keys of the partition's explicit subscriptions.</summary>
+    public string PrefixIn(ReservedKeys keys) => $"{keys.Subscriptions}{this}/";
 
     public override string ToString() => $"{Source}/{Index}";
 }

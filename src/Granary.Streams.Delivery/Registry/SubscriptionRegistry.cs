@@ -11,7 +11,7 @@ namespace Granary.Streams.Registry;
 /// <summary>Stores explicit subscriptions, one key each.</summary>
 internal sealed partial class SubscriptionRegistry(IStreamStore store, ILogger<SubscriptionRegistry> logger)
 {
-    public static string PrefixOf(PartitionId partition) => $"{ReservedKeys.Subscriptions}{partition}/";
+    public ReservedKeys Keys => store.Keys;
 
     /// <summary>Stores a new subscription, and returns its epoch.</summary>
     public async Task<long> Add(Subscription subscription, long? start) =>
@@ -35,10 +35,13 @@ internal sealed partial class SubscriptionRegistry(IStreamStore store, ILogger<S
     /// <summary>Stores subscriptions again that another client has deleted.</summary>
     public Task Restore(IEnumerable<Subscription> subscriptions, CancellationToken cancellationToken)
     {
-        var writes = subscriptions.Select(static one =>
+        var writes = subscriptions.Select(one =>
             new RequestOp { RequestTxn = new() { Compare = { IsMissing(KeyOf(one)) }, Success = { Write(one, one.Start) } } });
         return store.Txn(new TxnRequest { Success = { writes } }, cancellationToken);
     }
+
+    /// <summary>Makes all silos report a reset of the store to the subscriptions that exist by now.</summary>
+    public Task RecordReset(CancellationToken cancellationToken) => store.Execute(Put(Only(Keys.Reset), []), cancellationToken);
 
     /// <summary>Returns the current epoch of a subscription, or null if it does not exist.</summary>
     public async Task<long?> FindEpoch(Subscription subscription) => (await Read(KeyOf(subscription))).FirstOrDefault()?.Epoch;
@@ -76,7 +79,7 @@ internal sealed partial class SubscriptionRegistry(IStreamStore store, ILogger<S
     private async Task<IEnumerable<Subscription>> Read(KeyRange keys) =>
         (await store.Execute(Get(keys))).Responses[0].ResponseRange.Kvs.Select(Parse).OfType<Subscription>();
 
-    private static RequestOp Write(Subscription subscription, long? start)
+    private RequestOp Write(Subscription subscription, long? start)
     {
         var (id, grain, stream, _, _) = subscription;
         var stored = new StoredSubscription(
@@ -84,10 +87,10 @@ internal sealed partial class SubscriptionRegistry(IStreamStore store, ILogger<S
         return Put(KeyOf(subscription), JsonSerializer.SerializeToUtf8Bytes(stored, RegistryJson.Default.StoredSubscription));
     }
 
-    private static KeyRange KeyOf(Subscription one) => Only($"{PrefixOf(one.Grain, one.Stream)}{one.Id:N}");
+    private KeyRange KeyOf(Subscription one) => Only($"{PrefixOf(one.Grain, one.Stream)}{one.Id:N}");
 
-    private static string PrefixOf(GrainId grain, StreamId stream) =>
-        $"{PrefixOf(PartitionId.OfExplicit(grain))}{Subscription.Hash(grain, stream):N}/";
+    private string PrefixOf(GrainId grain, StreamId stream) =>
+        $"{PartitionId.OfExplicit(grain).PrefixIn(Keys)}{Subscription.Hash(grain, stream):N}/";
 
     [LoggerMessage(1, LogLevel.Warning, "Ignoring the key {Key}, which is not a valid stream subscription; delete it. {Reason}")]
     private static partial void LogInvalid(ILogger logger, string key, string reason);

@@ -26,6 +26,9 @@ internal sealed class GrainSubscriber(
     // The subscriptions with a batch in progress. A retry or a second silo must not enter the handler concurrently.
     private readonly HashSet<Guid> _busy = [];
 
+    // The reset revision of each subscription's last batch. It outlasts an attachment, which the error handler may replace.
+    private readonly Dictionary<Guid, long> _resets = [];
+
     public string Name => _grain.GrainId.ToString();
 
     public async Task<Guid> Subscribe(StreamId stream, CommitHandler handler, long? from)
@@ -78,6 +81,7 @@ internal sealed class GrainSubscriber(
 
         await registry.Remove(Describe(stream, id));
         Replace(id, null);
+        _resets.Remove(id);
     }
 
     public async Task<IEnumerable<Guid>> List(StreamId stream)
@@ -97,6 +101,11 @@ internal sealed class GrainSubscriber(
         try
         {
             var attachment = _attached.GetValueOrDefault(id) ?? await RequestHandler(stream, id);
+            if (attachment is not null)
+            {
+                await CheckReset(attachment, id, batch);
+            }
+
             if (attachment is null || epoch < attachment.Epoch)
             {
                 return DeliveryResult.Retry;
@@ -107,6 +116,13 @@ internal sealed class GrainSubscriber(
             {
                 attachment.Epoch = epoch;
                 consumer.Position = default;
+            }
+
+            // The replicas and a watch number the events of a large commit differently.
+            if (attachment.Owner != owner)
+            {
+                attachment.Owner = owner;
+                consumer.Position = new ItemPosition(consumer.Position.Revision);
             }
 
             var isNewOwner = attachment.OwnersSinceToken?.Add(owner) ?? false;
@@ -127,6 +143,25 @@ internal sealed class GrainSubscriber(
         {
             _busy.Remove(id);
         }
+    }
+
+    /// <summary>Discards the position and the epoch if they are from before a reset of the store.</summary>
+    private async ValueTask CheckReset(Attachment attachment, Guid id, StreamBatch batch)
+    {
+        // A new activation has nothing to discard but a token.
+        var isKnown = _resets.TryGetValue(id, out var previous);
+        if (isKnown ? previous != batch.ResetRevision : batch.Items[0].IsReset)
+        {
+            attachment.Consumer.Position = default;
+            attachment.ReplayEnd = default;
+            attachment.OwnersSinceToken = null;
+            if (attachment.Epoch is not (0 or Unwritten))
+            {
+                attachment.Epoch = await registry.FindEpoch(Describe(attachment.Consumer.Stream, id)) ?? 0;
+            }
+        }
+
+        _resets[id] = batch.ResetRevision;
     }
 
     private async ValueTask<DeliveryResult> Consume(Consumer consumer, StreamBatch batch, CancellationToken cancellationToken)
@@ -207,6 +242,9 @@ internal sealed class GrainSubscriber(
 
         public long Epoch { get; set; }
 
+        /// <summary>The sender of the last batch.</summary>
+        public Guid Owner { get; set; }
+
         /// <summary>
         /// The token of an implicit subscription is not stored, so the grain itself rejects gaps until it has reached this position: the
         /// latest start of any owner's first batch after the token.
@@ -214,7 +252,7 @@ internal sealed class GrainSubscriber(
         public ItemPosition ReplayEnd { get; set; }
 
         /// <summary>Null unless an implicit subscription was resumed with a token.</summary>
-        public HashSet<Guid>? OwnersSinceToken { get; init; }
+        public HashSet<Guid>? OwnersSinceToken { get; set; }
     }
 
     private sealed class HandleFactory(KeyStreamHandle handle) : IStreamSubscriptionHandleFactory

@@ -1,3 +1,4 @@
+using Granary.Protos;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Microsoft.Extensions.Hosting;
@@ -20,13 +21,15 @@ internal sealed class StreamReaderGrain(IChangeSource source, IStreamStore store
     // The end of the last response.
     private ItemPosition _next;
 
-    public async Task<long> GetRevision() =>
-        (await store.Execute(Operations.Get(Operations.Only(ReservedKeys.Subscriptions)))).Header.Revision;
+    public async Task<long> GetRevision() => (await ReadHeader(CancellationToken.None)).Revision;
 
     public async Task<StreamBatch> Read(StreamId stream, ItemPosition from, CancellationToken cancellationToken)
     {
+        ResponseHeader? header = null;
         if (_cursor is null || from != _next)
         {
+            // It tells the client whether its position belongs to this store.
+            header = await ReadHeader(cancellationToken);
             _cursor?.Dispose();
             _cursor = source.Open(CommitStream.KeysOf(stream), from.Revision);
             _next = from;
@@ -51,7 +54,7 @@ internal sealed class StreamReaderGrain(IChangeSource source, IStreamStore store
         }
 
         _next = batch.Next;
-        return batch;
+        return batch with { Store = header };
     }
 
     public Task Close()
@@ -61,4 +64,7 @@ internal sealed class StreamReaderGrain(IChangeSource source, IStreamStore store
     }
 
     public void Dispose() => _cursor?.Dispose();
+
+    private async Task<ResponseHeader> ReadHeader(CancellationToken cancellationToken) =>
+        (await store.Execute(Operations.Get(Operations.Only(store.Keys.Subscriptions)), cancellationToken)).Header;
 }

@@ -14,7 +14,7 @@ internal sealed class ImplicitSubscriptionCheck(ImplicitBindings bindings, IServ
         {
             throw new OrleansConfigurationException(
                 $"The grain type {first.Type} subscribes implicitly to '{first.Namespace}', which stores checkpoints under "
-                + $"{ReservedKeys.Checkpoints}. To allow that, call AddGranaryDurableSubscriptions() on the silo builder.");
+                + $"{ReservedKeys.Default.Checkpoints}. To allow that, call AddGranaryDurableSubscriptions() on the silo builder.");
         }
     }
 }

@@ -111,7 +111,7 @@ internal sealed partial class CommitFanOut : FanOut, ICommitFilter, IDisposable
 
         for (var i = commits.Count - 1; i >= 0; i--)
         {
-            var isReserved = commits[i].Effects is [var first, ..] && ReservedKeys.Contains(first.KeyValue.Key);
+            var isReserved = commits[i].Effects is [var first, ..] && ReservedKeys.Default.Contains(first.KeyValue.Key);
             if (!isReserved)
             {
                 _lastUserRevision = commits[i].Revision;
@@ -175,7 +175,7 @@ internal sealed partial class CommitFanOut : FanOut, ICommitFilter, IDisposable
             foreach (var commit in commits)
             {
                 Dispatch(commit);
-                var isReserved = commit.Events is [var first, ..] && ReservedKeys.Contains(first.Kv.Key);
+                var isReserved = commit.Events is [var first, ..] && ReservedKeys.Default.Contains(first.Kv.Key);
                 if (!isReserved)
                 {
                     _lastUserRevision = Position;

@@ -82,5 +82,5 @@ internal sealed class CursorBuffer(KeyRange keys, long from) : Cursor(keys, Sele
     }
 
     private static EventSelection SelectionOf(KeyRange keys) =>
-        new() { HasPrevKv = true, MaySplitRevision = true, OmitsReservedKeys = ReservedKeys.AreHiddenFrom(keys) };
+        new() { HasPrevKv = true, MaySplitRevision = true, OmitsReservedKeys = ReservedKeys.Default.AreHiddenFrom(keys) };
 }

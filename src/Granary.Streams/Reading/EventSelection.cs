@@ -18,7 +18,7 @@ internal readonly record struct EventSelection
 
     public bool Includes(ByteString key, bool isDelete)
     {
-        if (OmitsReservedKeys && ReservedKeys.Contains(key))
+        if (OmitsReservedKeys && ReservedKeys.Default.Contains(key))
         {
             return false;
         }

@@ -15,7 +15,7 @@ internal sealed class ReplicaSource(Replica replica, CommitFanOut fanOut) : ICha
 
     public long LastUserRevision => fanOut.LastUserRevision;
 
-    public IStreamCursor Open(KeyRange keys, long from, long? scanFrom = null, StreamItem? first = null) =>
+    public IStreamCursor Open(KeyRange keys, long from, long? scanFrom = null, StreamItem? first = null, KeyRange? within = null) =>
         fanOut.Open(keys, from, scanFrom, first);
 
     public bool IsOnlyDeleted(ByteString key, long revision)
@@ -43,10 +43,10 @@ internal sealed class ReplicaSource(Replica replica, CommitFanOut fanOut) : ICha
         return Task.FromResult((pairs, view.Revision));
     }
 
-    public Task<List<KeyValue>> ReadOldest(KeyRange keys, int limit, CancellationToken cancellationToken)
+    public Task<List<KeyValue>> ReadKeys(KeyRange keys, long revision, int limit, CancellationToken cancellationToken)
     {
         using var view = replica.View();
-        using var scan = view.Scan(keys, view.CompactedRevision);
+        using var scan = view.Scan(keys, Math.Max(revision, view.CompactedRevision));
         List<KeyValue> page = [];
         while (page.Count < limit && scan.MoveNext(cancellationToken))
         {

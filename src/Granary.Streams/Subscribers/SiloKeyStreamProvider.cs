@@ -26,7 +26,7 @@ internal sealed class SiloKeyStreamProvider(IServiceProvider services) : KeyStre
         return Services.GetService<SubscriptionRegistry>() is not null
             ? (ISubscriber)context.GetGrainExtension<IDeliveryExtension>()
             : throw new InvalidOperationException(
-                $"A grain's subscriptions are stored under {ReservedKeys.Subscriptions}, where etcd clients see them. "
+                $"A grain's subscriptions are stored under {ReservedKeys.Default.Subscriptions}, where etcd clients see them. "
                 + "To allow that, call AddGranaryDurableSubscriptions() on the silo builder.");
     }
 

@@ -82,7 +82,6 @@ internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) 
     {
         var process = NewNonMember();
         process.Variables["ConnectionStrings__granary"] = string.Join(',', group.Servers.Take(3).Select(static member => member.Address));
-        process.Variables["SHOP_WITHOUT_SHIPMENTS"] = $"{deployment != ShopDeployment.Replicas}";
         return AsInstance(process, group.Servers[0]);
     }
 

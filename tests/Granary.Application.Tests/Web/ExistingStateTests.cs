@@ -67,7 +67,7 @@ public sealed class ExistingStateTests : WebTest
 
     private async Task<long> AddOnce(params string[] settings)
     {
-        var app = await Start(static silo => silo.UseGranary().WithoutShipments(), settings);
+        var app = await Start(settings);
         var items = await Cart(app, "a").Add();
         await Stop(app);
         return items;

@@ -1,10 +1,11 @@
 using System.Net;
 using Granary.Client;
 using Granary.Server;
+using Granary.Streams;
 using Granary.TestShop;
-using Granary.TestShop.Web;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
+using Orleans.Streams;
 using Orleans.TestingHost;
 
 namespace Granary.Application.Tests.Web;
@@ -91,18 +92,54 @@ public sealed class UseGranaryTests : WebTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
-    public async Task Without_any_replica_a_grain_that_subscribes_to_keys_fails_the_start()
+    public async Task With_a_separate_store_a_grain_subscribes_to_keys_and_nothing_is_written_to_disk()
     {
         await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
-        var connection = $"ConnectionStrings:granary={server.Address}";
 
-        var refused = await Assert.ThrowsAsync<OrleansConfigurationException>(() => Start(connection));
+        var app = await Start($"ConnectionStrings:granary={server.Address}");
+        await Ship(app, "1");
+        await Stop(app);
 
-        Assert.Contains("[ImplicitGranarySubscription]", refused.Message, StringComparison.Ordinal);
-        var app = await Start(static silo => silo.UseGranary().WithoutShipments(), connection);
-        Assert.Equal(1, await Cart(app, "a").Add());
         Assert.Empty(Directory.GetFileSystemEntries(ContentRoot));
+    }
+
+    [Fact]
+    public async Task A_user_that_is_limited_to_the_keys_of_its_service_can_subscribe()
+    {
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--bcrypt-cost=4");
+        await using var client = new GranaryClient(server.Address);
+        var admin = client.Administration;
+        foreach (var name in (string[])["root", "shop"])
+        {
+            await admin.AddUserAsync(name, "secret", Cancellation);
+            await admin.AddRoleAsync(name, Cancellation);
+            await admin.GrantRoleAsync(name, name, Cancellation);
+        }
+
+        foreach (var prefix in (string[])["orleans/default/", "orders/", "shipped/", "billed/"])
+        {
+            await admin.GrantPermissionAsync("shop", new Permission(KeyRange.Prefix(prefix), PermissionKind.ReadWrite), Cancellation);
+        }
+
+        await admin.EnableAuthenticationAsync(Cancellation);
+
+        var app = await Start($"ConnectionStrings:granary=Endpoints={server.Address};UserName=shop;Password=secret");
+        await Ship(app, "1");
+        await Stop(app);
+    }
+
+    [Fact]
+    public async Task A_service_subscribes_to_keys_beside_a_replica()
+    {
+        var app = await Start();
+        var received = new TaskCompletionSource<long>();
+        var streams = app.Services.GetRequiredService<IClusterClient>().GetStreamProvider(CommitStream.ProviderName);
+        await streams.GetStream<Commit>(CommitStream.OfKey("color"))
+            .SubscribeAsync((commit, _) => Task.FromResult(received.TrySetResult(commit.Revision)));
+
+        var put = await StoreOf(app).PutAsync("color", "red", cancellationToken: Cancellation);
+
+        Assert.Equal(put.Revision, await received.Task.WaitAsync(Generous, Cancellation));
     }
 
     [Fact]

@@ -22,7 +22,7 @@ public sealed class DependencyTests
         ["Snapshots"] = ["Storage"],
         ["Backup"] = ["Replication", "Snapshots"],
         ["Streams.Client"] = ["Grains.Abstractions", "Platform"],
-        ["Streams.Delivery"] = ["Streams.Client"],
+        ["Streams.Delivery"] = ["Streams.Client", "Client"],
         ["Streams"] = ["Streams.Delivery", "Replication"],
         ["Grains.Abstractions"] = ["Mvcc"],
         ["Grains"] = ["Grains.Abstractions", "Replication", "Streams"],

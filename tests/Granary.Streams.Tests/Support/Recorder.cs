@@ -4,7 +4,7 @@ using Orleans.Streams;
 
 namespace Granary.Streams.Tests.Support;
 
-/// <summary>An observer that records the key of each event, and each compaction.</summary>
+/// <summary>An observer that records the key of each event, and each gap.</summary>
 internal sealed class Recorder : IAsyncObserver<Commit>
 {
     private int _calls;
@@ -29,7 +29,8 @@ internal sealed class Recorder : IAsyncObserver<Commit>
     public async Task OnErrorAsync(Exception ex)
     {
         await Enter(null);
-        Entries.Enqueue($"compacted to {((RevisionCompactedException)ex).CompactedRevision}");
+        var gap = (RevisionCompactedException)ex;
+        Entries.Enqueue(gap.IsAfterReset ? "reset" : $"compacted to {gap.CompactedRevision}");
     }
 
     public Task IsCalled(int times) => Until($"{times} calls", () => Volatile.Read(ref _calls) >= times);

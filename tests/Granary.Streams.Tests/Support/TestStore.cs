@@ -12,7 +12,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Granary.Streams.Tests.Support;
 
 /// <summary>Replicas that apply the same writes. Their feeds are small, so that late readers need the stored events.</summary>
-internal sealed class TestStore : IStreamStore, IDisposable
+internal sealed class TestStore : KeyWriter, IStreamStore, IDisposable
 {
     private readonly Lock _gate = new();
     private readonly AppliedLog[] _logs;
@@ -29,8 +29,6 @@ internal sealed class TestStore : IStreamStore, IDisposable
 
     public bool HasLeader => true;
 
-    public long Revision => Replicas[0].State.Revision;
-
     /// <summary>A silo that fails the probes of the others.</summary>
     public SiloAddress? Unresponsive { get; set; }
 
@@ -39,22 +37,7 @@ internal sealed class TestStore : IStreamStore, IDisposable
 
     public Task<TxnResponse> Txn(TxnRequest request, CancellationToken cancellationToken) => Task.FromResult(Execute(request));
 
-    /// <summary>Puts keys in one commit, and returns its revision.</summary>
-    public long Put(params IEnumerable<string> keys) => Put([], keys);
-
-    public long Put(byte[] value, params IEnumerable<string> keys) =>
-        Execute(new TxnRequest { Success = { keys.Select(key => Operations.Put(Operations.Only(key), value)) } }).Header.Revision;
-
-    public long Delete(string prefix)
-    {
-        var request = new DeleteRangeRequest { Key = Bytes(prefix), RangeEnd = ReservedKeys.Under(prefix).End };
-        return Execute(new TxnRequest { Success = { new RequestOp { RequestDeleteRange = request } } }).Header.Revision;
-    }
-
-    public IList<KeyValue> Read(string prefix) =>
-        Execute(new TxnRequest { Success = { Operations.Get(ReservedKeys.Under(prefix)) } }).Responses[0].ResponseRange.Kvs;
-
-    public long Compact(long revision)
+    public override long Compact(long revision)
     {
         lock (_gate)
         {
@@ -65,7 +48,7 @@ internal sealed class TestStore : IStreamStore, IDisposable
 
     public void Dispose() => Array.ForEach(Replicas, static replica => replica.Dispose());
 
-    private TxnResponse Execute(TxnRequest request)
+    public override TxnResponse Execute(TxnRequest request)
     {
         lock (_gate)
         {

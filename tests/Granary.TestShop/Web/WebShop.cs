@@ -43,7 +43,7 @@ public static class WebShop
         return Environment.ExitCode;
     }
 
-    /// <summary>Leaves out the grain that needs an instance with a replica.</summary>
+    /// <summary>Leaves out the grain that needs durable subscriptions, which a release has only with a replica.</summary>
     public static ISiloBuilder WithoutShipments(this ISiloBuilder silo) =>
         silo.Configure<GrainTypeOptions>(static grains => grains.Classes.Remove(typeof(ShipmentGrain)));
 

@@ -1,0 +1,45 @@
+using Granary.Protos;
+using Granary.TestSupport;
+
+namespace Granary.Streams.Tests.Support;
+
+/// <summary>A separate Granary or etcd, which the silos reach through a proxy.</summary>
+internal sealed class RemoteStore(TestSupport.Server server) : KeyWriter, IAsyncDisposable
+{
+    private static readonly string[] Flags = ["--max-txn-ops=100000", "--max-request-bytes=33554432", "--unsafe-no-fsync"];
+
+    private TestSupport.Server _server = server;
+
+    public TcpProxy Proxy { get; } = TcpProxy.To(server);
+
+    public string Address => $"http://{Proxy.Endpoint}";
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public static async Task<RemoteStore> Start(Product product) => new(await TestSupport.Server.Start(product, Cancellation, Flags));
+
+    /// <summary>Puts a new store at the same address, once an action has filled it.</summary>
+    public async Task Replace(Action fill)
+    {
+        await using var replaced = _server;
+        _server = await TestSupport.Server.Start(replaced.Product, Cancellation, Flags);
+        fill();
+        Proxy.Target = new Uri(_server.Address).Port;
+        Proxy.CloseOpenConnections();
+    }
+
+    public override long Compact(long revision)
+    {
+        new KV.KVClient(_server.Channel).Compact(new CompactionRequest { Revision = revision }, cancellationToken: Cancellation);
+        return revision;
+    }
+
+    public override TxnResponse Execute(TxnRequest request) =>
+        new KV.KVClient(_server.Channel).Txn(request, cancellationToken: Cancellation);
+
+    public async ValueTask DisposeAsync()
+    {
+        await Proxy.DisposeAsync();
+        await _server.DisposeAsync();
+    }
+}
