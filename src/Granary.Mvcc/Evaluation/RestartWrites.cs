@@ -27,7 +27,7 @@ public static class RestartWrites
     {
         ["orleans", _, "membership", ..] => MembershipBytes,
         ["orleans", _, "directory" or "subscriptions" or "streams", ..] or ["orleans", _, "storage", "PubSubStore", ..] => OtherBytes,
-        ["orleans", _, "queues", _, "count"] => OtherBytes,
+        ["orleans", _, "queues", _, "count", ..] => OtherBytes,
         ["orleans", _, "queues", _, "dead", ..] => DeadLetterBytes,
         _ => 0,
     };

@@ -23,11 +23,17 @@ public sealed class DeadLetter
     /// <summary>The stream to which the items were published.</summary>
     public StreamId StreamId => _stored.Stream;
 
-    /// <summary>The <c>HandleId</c> of the subscription. The silo's log has the exceptions under this ID.</summary>
+    /// <summary>The <c>HandleId</c> of the subscription.</summary>
     public Guid SubscriptionId => _stored.Subscription;
 
     /// <summary>The time of the last attempt.</summary>
     public DateTimeOffset FailedAt => _stored.FailedAt.GetValueOrDefault();
+
+    /// <summary>
+    /// The exception of the last attempt, with its stack trace, in at most 4,000 characters. It is null in a letter from a release that did
+    /// not record it.
+    /// </summary>
+    public string? Error => _stored.Error;
 
     /// <summary>Deserializes the items.</summary>
     /// <exception cref="InvalidCastException">An item has another type. All have the type <see cref="object"/>.</exception>

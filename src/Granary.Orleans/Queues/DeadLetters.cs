@@ -5,8 +5,8 @@ using Granary.Orleans.Queues;
 namespace Granary.Orleans;
 
 /// <summary>
-/// The dead letters of a provider of queue streams, which stay until you delete them. It is a keyed service under the provider's name, and
-/// also an ordinary one for <see cref="GranaryQueueStreams.ProviderName"/>.
+/// The dead letters of a provider of queue streams, which stay until you redeliver or delete them. It is a keyed service under the
+/// provider's name, and also an ordinary one for <see cref="GranaryQueueStreams.ProviderName"/>.
 /// </summary>
 public sealed class DeadLetters
 {
@@ -32,6 +32,36 @@ public sealed class DeadLetters
 
             rest = KeyRange.Between($"{last.Key}\0", rest.End);
         }
+    }
+
+    /// <summary>
+    /// Moves a letter back to the end of its stream, for its subscription alone and with its <c>RequestContext</c>. Items that the
+    /// subscriber had handled before it failed are left out. Returns false if there is no letter with this ID.
+    /// </summary>
+    /// <remarks>If the delivery keeps failing, or the subscription no longer exists, the items become a letter with a new ID.</remarks>
+    /// <exception cref="GranaryException">The stream has a full backlog, or the store has failed. No item is lost.</exception>
+    public async Task<bool> RedeliverAsync(string id, CancellationToken cancellationToken = default)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(id);
+        var key = _services.Keys.DeadLetters + id;
+        if (await _services.Client.GetAsync(key, cancellationToken) is not { } found)
+        {
+            return false;
+        }
+
+        var letter = _services.Serializer.Deserialize<StoredEntry>(found.Value.Span)!;
+        var value = _services.Serializer.SerializeToArray(letter with { FailedAt = null, Error = null });
+        var charge = Charge.Of(letter.Stream, value.Length);
+        var queue = _services.Layout.QueueOf(letter.Stream);
+        if (await _services.Limits.TryAdmitToQueue(queue, letter.Stream, charge, depth: 0) is { } refusal)
+        {
+            throw refusal;
+        }
+
+        // Not through the batcher, because the entry must not share its revision with another one of its stream.
+        var moved = await _services.Client.Txn().If(When.Exists(key))
+            .Then(Op.Put(_services.Keys.NewEntry(queue, charge), value), Op.Delete(key)).CommitAsync(cancellationToken);
+        return moved.HasSucceeded;
     }
 
     /// <summary>Deletes a letter. Returns false if there is none with this ID.</summary>

@@ -4,16 +4,17 @@ namespace Granary.Orleans;
 public sealed class GranaryQueueOptions
 {
     /// <summary>
-    /// The number of queues over which the streams are spread. Each is read by one silo. The default is 8. The store records it, because
-    /// all silos and clients need the same number.
+    /// The number of queues over which the streams are spread. Each is read by one silo. The default is 8. The store records it, and takes
+    /// another number when a silo starts while no other silo runs and all queues are empty.
     /// </summary>
     public int QueueCount { get; set; } = 8;
 
-    /// <summary>The undelivered bytes of one queue at which it rejects items. The default is 32 MiB.</summary>
-    /// <remarks>The queue's silo holds them in memory.</remarks>
+    /// <summary>The undelivered bytes at which a queue rejects the streams that have the backlog. The default is 32 MiB.</summary>
+    /// <remarks>Other streams and handlers that publish may fill it to four times as much. The queue's silo holds it in memory.</remarks>
     public long MaxBacklogBytes { get; set; } = 32 << 20;
 
     /// <summary>For how long a failing delivery is retried before its item becomes a dead letter. The default is five minutes.</summary>
+    /// <remarks>The time in which the store is unavailable or refuses the handler's writes does not count.</remarks>
     public TimeSpan RetryTime { get; set; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
@@ -21,4 +22,10 @@ public sealed class GranaryQueueOptions
     /// is missing from the cluster, all items wait. Without this, Orleans would find no subscriber, and the items would be deleted.
     /// </summary>
     public ICollection<string> RequiredSubscribers { get; } = [];
+
+    /// <summary>
+    /// Whether a subscriber that has not resumed its subscription misses its items, as it does with Orleans' own providers. By default,
+    /// such a delivery fails, and the item becomes a dead letter.
+    /// </summary>
+    public bool DropItemsIfNotResumed { get; set; }
 }

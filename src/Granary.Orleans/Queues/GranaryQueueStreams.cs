@@ -1,11 +1,10 @@
+using Granary.Orleans.Internals;
 using Granary.Orleans.Queues;
+using Granary.Orleans.Queues.Agent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Options;
 using Orleans;
-using Orleans.Configuration;
 using Orleans.Hosting;
-using Orleans.Runtime;
 using Orleans.Streams;
 
 namespace Granary.Orleans;
@@ -24,8 +23,7 @@ public static class GranaryQueueStreams
     /// <summary>The name of the provider that <c>UseGranary()</c> adds.</summary>
     public const string ProviderName = "granary-queues";
 
-    // The agent reads nothing while it retries the first call to a subscriber. The cache repeats a delivery beyond this time.
-    private static readonly TimeSpan AgentRetryTime = TimeSpan.FromSeconds(5);
+    private static readonly string CountRule = $"GranaryQueueOptions.QueueCount must be between 1 and {QueueLayout.MaxCount}.";
 
     /// <summary>Adds a provider to a silo. Its subscriptions need a durable grain storage named <c>PubSubStore</c>.</summary>
     public static ISiloBuilder AddGranaryQueueStreams(this ISiloBuilder builder, string name) =>
@@ -37,7 +35,11 @@ public static class GranaryQueueStreams
         ArgumentNullException.ThrowIfNull(builder);
         if (TryAdd(builder.Services, name, configure))
         {
-            builder.AddPersistentStreams(name, AdapterOf, static streams => streams.ConfigurePullingAgent(ConfigureAgents));
+            OrleansInternals.AgentCalls.Check(builder.Services);
+            OrleansInternals.AgentBehavior.Check(builder.Services);
+            OrleansInternals.PubSub.Check(builder.Services);
+            builder.AddPersistentStreams(name, AdapterOf, static streams => streams.ConfigurePullingAgent(AgentOptions.Configure));
+            AddFirst<IOutgoingGrainCallFilter, AgentCallFilter>(builder.Services);
         }
 
         return builder;
@@ -67,10 +69,11 @@ public static class GranaryQueueStreams
             return false;
         }
 
-        options.Validate(static one => one.QueueCount is >= 1 and <= 1024, "GranaryQueueOptions.QueueCount must be between 1 and 1024.")
+        options.Validate(static one => one.QueueCount is >= 1 and <= QueueLayout.MaxCount, CountRule)
             .Validate(static one => one.MaxBacklogBytes > 0, "GranaryQueueOptions.MaxBacklogBytes must be positive.")
             .Validate(static one => one.RetryTime > TimeSpan.Zero, "GranaryQueueOptions.RetryTime must be positive.");
         services.AllowClientExceptions().AddMetrics();
+        AddFirst<IIncomingGrainCallFilter, SubscriberCallFilter>(services);
         services.TryAddSingleton<StoreFaultLog>();
         services.TryAddSingleton<QueueMetrics>();
         services.AddKeyedSingleton<QueueServices>(name);
@@ -83,15 +86,15 @@ public static class GranaryQueueStreams
         return true;
     }
 
-    private static void ConfigureAgents(OptionsBuilder<StreamPullingAgentOptions> agents) => agents
-        .Configure<IOptionsMonitor<GranaryQueueOptions>>((agent, queues) =>
+    // The first filter is the outermost one, so the application's filters see the subscriber's own outcome, and cannot delay ours.
+    private static void AddFirst<TKind, TFilter>(IServiceCollection services)
+        where TKind : class
+        where TFilter : class, TKind
+    {
+        if (!services.Any(static service => service.ServiceType == typeof(TFilter)))
         {
-            // A read waits for items, so this is only the pause while a stream's subscribers are looked up.
-            agent.GetQueueMsgsTimerPeriod = TimeSpan.FromMilliseconds(5);
-            var retryTime = queues.Get(agents.Name).RetryTime;
-            agent.MaxEventDeliveryTime = retryTime < AgentRetryTime ? retryTime : AgentRetryTime;
-        })
-        .Validate(
-            static agent => agent.BatchContainerBatchSize == 1,
-            "Granary's queue streams need BatchContainerBatchSize = 1, because Orleans reads a larger batch before it delivers it.");
+            services.AddSingleton<TFilter>();
+            services.Insert(0, ServiceDescriptor.Singleton<TKind>(static provider => provider.GetRequiredService<TFilter>()));
+        }
+    }
 }

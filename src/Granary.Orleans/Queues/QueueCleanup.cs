@@ -7,12 +7,10 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Queues;
 
-/// <summary>Stores a queue's dead letters and deletes its delivered entries, and retries both until the queue changes its silo.</summary>
-/// <remarks>
-/// A stream's changes are made in order. So a dead letter is stored before its entry is deleted, and a redelivery never skips an entry.
-/// </remarks>
+/// <summary>Deletes a queue's delivered entries and stores its checkpoints, and retries until the queue changes its silo.</summary>
+/// <remarks>A stream's changes are made in order, so the entries that remain after a crash are always its last ones.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "Finish cancels the source, which ends its timer.")]
-internal sealed partial class QueueCleanup(QueueServices services, Func<bool> knowsAllSubscribers) : IDeliveryOutcomes
+internal sealed partial class QueueCleanup(QueueServices services, int queue, Func<bool> knowsAllSubscribers)
 {
     // A busy stream's deletions share a txn. A crash delivers the entries of this time again.
     private static readonly TimeSpan CollectionTime = TimeSpan.FromMilliseconds(100);
@@ -23,28 +21,25 @@ internal sealed partial class QueueCleanup(QueueServices services, Func<bool> kn
     private readonly Dictionary<StreamId, (Queue<Change> Waiting, Task Writing)> _streams = [];
     private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
-    public void Delete(StreamId stream, Bytes key)
+    public void Delete(StreamId stream, Bytes entry) => Enqueue(stream, new Change(entry, Value: null));
+
+    /// <summary>Makes a redelivered message a dead letter again, because its subscription has not taken it.</summary>
+    public void ReturnDeadLetter(QueuedMessage message, Guid subscription)
     {
-        if (knowsAllSubscribers())
+        var letter = new DeadLetterWrite(services, message, subscription, "The subscription no longer exists.");
+        if (Enqueue(message.Stream, new Change(letter.Key, letter.Serialize())))
         {
-            Enqueue(stream, new Change(key, Letter: null));
+            letter.Report();
         }
     }
 
-    public void AddDeadLetter(KeyValue entry, QueueMessage message, Guid subscription)
+    public void Save(StoredCheckpoint checkpoint)
     {
-        // The entry stays in its queue.
-        if (!knowsAllSubscribers())
-        {
-            return;
-        }
-
-        var key = services.Keys.DeadLetter(entry, message.SequenceToken.EventIndex, subscription);
-        var letter = new StoredEntry(message.StreamId, [message.Stored]) { Subscription = subscription, FailedAt = DateTimeOffset.UtcNow };
-        LogDeadLetter(services.Logger, subscription, message.StreamId, services.Options.RetryTime, key);
-        services.Metrics.CountDeadLetter(services.Name);
-        Enqueue(message.StreamId, new Change(key, services.Serializer.SerializeToArray(letter)));
+        var key = services.Keys.Checkpoint(queue, checkpoint.Stream);
+        Enqueue(checkpoint.Stream, new Change(key, services.Serializer.SerializeToArray(checkpoint), IsOptional: true));
     }
+
+    public void DeleteCheckpoint(StreamId stream) => Enqueue(stream, new Change(services.Keys.Checkpoint(queue, stream), Value: null));
 
     /// <summary>Waits for the remaining changes. The queue's next silo delivers the entries that are not deleted in time.</summary>
     public Task Finish(TimeSpan timeout)
@@ -56,14 +51,17 @@ internal sealed partial class QueueCleanup(QueueServices services, Func<bool> kn
         }
     }
 
-    [LoggerMessage(2, LogLevel.Error, "Subscription {Subscription} has failed at an item of {Stream} for {Time}. It is dead letter {Key}.")]
-    private static partial void LogDeadLetter(ILogger logger, Guid subscription, StreamId stream, TimeSpan time, string key);
-
     [LoggerMessage(3, LogLevel.Warning, "Cannot record the deliveries of {Stream}; retrying: {Reason}")]
     private static partial void LogFailed(ILogger logger, StreamId stream, string reason);
 
-    private void Enqueue(StreamId stream, Change change)
+    // Returns false if the entries must stay in their queue.
+    private bool Enqueue(StreamId stream, Change change)
     {
+        if (!knowsAllSubscribers())
+        {
+            return false;
+        }
+
         lock (_gate)
         {
             if (!_streams.TryGetValue(stream, out var changes))
@@ -72,6 +70,7 @@ internal sealed partial class QueueCleanup(QueueServices services, Func<bool> kn
             }
 
             changes.Waiting.Enqueue(change);
+            return true;
         }
     }
 
@@ -84,7 +83,7 @@ internal sealed partial class QueueCleanup(QueueServices services, Func<bool> kn
             {
                 await services.Write(write, _abandoned.Token);
                 Remove(stream, write.Then.Length);
-                await Task.Delay(write.Then.Length < maxDeletions ? CollectionTime : TimeSpan.Zero);
+                await Task.Delay(write.ValueBytes == 0 && write.Then.Length < maxDeletions ? CollectionTime : TimeSpan.Zero);
             }
             catch (Exception exception) when (!_abandoned.IsCancellationRequested)
             {
@@ -95,6 +94,7 @@ internal sealed partial class QueueCleanup(QueueServices services, Func<bool> kn
                     LogFailed(services.Logger, stream, exception.Message);
                 }
 
+                DropIfOptional(stream);
                 await Task.Delay(RetryInterval, _abandoned.Token);
             }
         }
@@ -111,9 +111,9 @@ internal sealed partial class QueueCleanup(QueueServices services, Func<bool> kn
                 return null;
             }
 
-            var deletions = waiting.Take(maxDeletions).TakeWhile(static change => change.Letter is null);
-            return first.Letter is { } letter
-                ? StoreWrite.Put(first.Key, letter)
+            var deletions = waiting.Take(maxDeletions).TakeWhile(static change => change.Value is null);
+            return first.Value is { } value
+                ? StoreWrite.Put(first.Key, value)
                 : new StoreWrite(first.Key, ValueBytes: 0, [.. deletions.Select(static change => Op.Delete(change.Key))]);
         }
     }
@@ -129,5 +129,18 @@ internal sealed partial class QueueCleanup(QueueServices services, Func<bool> kn
         }
     }
 
-    private readonly record struct Change(Bytes Key, byte[]? Letter);
+    // A full store refuses a checkpoint, which must not hold up the deletions after it.
+    private void DropIfOptional(StreamId stream)
+    {
+        lock (_gate)
+        {
+            var waiting = _streams[stream].Waiting;
+            while (waiting.TryPeek(out var first) && first.IsOptional)
+            {
+                waiting.Dequeue();
+            }
+        }
+    }
+
+    private readonly record struct Change(Bytes Key, byte[]? Value, bool IsOptional = false);
 }

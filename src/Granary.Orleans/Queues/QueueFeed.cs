@@ -1,22 +1,26 @@
 using System.Threading.Channels;
 using Granary.Client;
 using Microsoft.Extensions.Logging;
+using Orleans.Providers.Streams.Common;
 
 namespace Granary.Orleans.Queues;
 
 /// <summary>Reads the entries of one queue in the order of their revisions: first the stored ones, and then each new one.</summary>
+/// <remarks>It follows the checkpoints too, because the queue's previous silo writes its last ones after this one has begun.</remarks>
 internal sealed partial class QueueFeed(QueueServices services, int queue)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     // The producers' limit on the backlog bounds it.
-    private readonly Channel<KeyValue> _entries = Channel.CreateUnbounded<KeyValue>(new() { SingleWriter = true });
-    private readonly KeyRange _keys = services.Keys.EntriesOf(queue);
+    private readonly Channel<FeedUpdate> _updates = Channel.CreateUnbounded<FeedUpdate>(new() { SingleWriter = true });
+    private readonly KeyRange _keys = services.Keys.AllOf(queue);
+    private readonly Bytes _entryPrefix = services.Keys.EntriesOf(queue).Key;
 
     // All entries up to this one have been read.
     private long _revision;
 
-    public ChannelReader<KeyValue> Entries => _entries.Reader;
+    /// <summary>The first update has all stored entries, so a token that is in none of them is not in the backlog.</summary>
+    public ChannelReader<FeedUpdate> Updates => _updates.Reader;
 
     public async Task Run(CancellationToken cancellationToken)
     {
@@ -47,6 +51,9 @@ internal sealed partial class QueueFeed(QueueServices services, int queue)
     [LoggerMessage(1, LogLevel.Warning, "Cannot read queue {Queue} of '{Provider}'; retrying: {Reason}")]
     private static partial void LogFailed(ILogger logger, int queue, string provider, string reason);
 
+    [LoggerMessage(4, LogLevel.Error, "Skipping {Key}, which is not an entry of its queue, and counts toward the backlog. Delete it.")]
+    private static partial void LogMalformed(ILogger logger, Exception exception, Bytes key);
+
     // One request, because frequent compactions could overtake each attempt to read pages.
     private async Task List(CancellationToken cancellationToken)
     {
@@ -56,13 +63,60 @@ internal sealed partial class QueueFeed(QueueServices services, int queue)
         Add(unread.OrderBy(static entry => entry.CreateRevision), listed.Revision);
     }
 
-    private void Add(IEnumerable<KeyValue> entries, long revision)
+    private void Add(IEnumerable<KeyValue> keyValues, long revision)
     {
-        foreach (var entry in entries)
+        var update = new FeedUpdate([], [], revision);
+        foreach (var stored in keyValues)
         {
-            _entries.Writer.TryWrite(entry);
+            if (stored.Key.Span.StartsWith(_entryPrefix.Span))
+            {
+                update.Messages.AddRange(MessagesOf(stored));
+            }
+            else if (TryDecode<StoredCheckpoint>(stored) is { Positions: not null } checkpoint)
+            {
+                update.Checkpoints.Add(checkpoint);
+            }
+        }
+
+        if (update.Messages.Count + update.Checkpoints.Count > 0)
+        {
+            _updates.Writer.TryWrite(update);
         }
 
         _revision = revision;
     }
+
+    private IEnumerable<QueuedMessage> MessagesOf(KeyValue entry)
+    {
+        if (TryDecode<StoredEntry>(entry) is not { Messages: { } messages } stored)
+        {
+            yield break;
+        }
+
+        Guid? addressee = stored.Subscription == Guid.Empty ? null : stored.Subscription;
+        var index = 0;
+        for (var i = 0; i < messages.Length; i++)
+        {
+            var token = new EventSequenceTokenV2(entry.CreateRevision, index);
+            yield return new QueuedMessage(stored.Stream, token, messages[i], entry.Key, EndsEntry: i == messages.Length - 1, addressee);
+            index += messages[i].Count;
+        }
+    }
+
+    private T? TryDecode<T>(KeyValue stored)
+        where T : class
+    {
+        try
+        {
+            return services.Serializer.Deserialize<T>(stored.Value.Span);
+        }
+        catch (Exception exception) when (exception is not OutOfMemoryException)
+        {
+            LogMalformed(services.Logger, exception, stored.Key);
+            return null;
+        }
+    }
 }
+
+/// <summary>The messages up to a revision that the earlier updates did not have.</summary>
+internal sealed record FeedUpdate(List<QueuedMessage> Messages, List<StoredCheckpoint> Checkpoints, long Revision);

@@ -1,36 +1,70 @@
 using System.Globalization;
+using System.Security.Cryptography;
 using Granary.Client;
+using Orleans.Runtime;
 
 namespace Granary.Orleans.Queues;
 
-/// <summary>The keys of a provider: its number of queues, their entries, and its dead letters.</summary>
-/// <remarks>An entry's key ends with the size of its value, so that a producer can measure a backlog from the keys alone.</remarks>
+/// <summary>The keys of a provider: its numbers of queues, their entries and checkpoints, and its dead letters.</summary>
+/// <remarks>The key of an entry or a dead letter ends with its <see cref="Charge"/>.</remarks>
 internal sealed class QueueKeys(string serviceId, string provider)
 {
-    // For an entry's key, and what the store and the reading silo keep about it.
-    private const int OverheadBytes = 256;
+    private const int GuidLength = 32;
+
+    // A version 7 GUID starts with the milliseconds since 1970.
+    private const int TimeLength = 12;
 
     private readonly string _prefix = $"orleans/{Uri.EscapeDataString(serviceId)}/queues/{Uri.EscapeDataString(provider)}/";
 
+    /// <summary>The keys of all of the service's providers.</summary>
+    public KeyRange OfService { get; } = KeyRange.Prefix($"orleans/{Uri.EscapeDataString(serviceId)}/queues/");
+
     public string QueueCount => $"{_prefix}count";
+
+    public string ReadQueueCount => $"{_prefix}count/read";
 
     public string DeadLetters => $"{_prefix}dead/";
 
-    /// <summary>The bytes that an entry counts for in the backlog.</summary>
-    public static long BacklogBytesOf(Bytes key)
+    /// <summary>The entries and checkpoints of all queues. A colon is the character after the digits.</summary>
+    public KeyRange Entries => KeyRange.Between($"{_prefix}0", $"{_prefix}:");
+
+    /// <summary>The time at which the producer wrote an entry, by the producer's clock; null for a key of another form.</summary>
+    public static DateTimeOffset? TimeOf(Bytes entry)
     {
-        var size = key.Span[(key.Span.LastIndexOf((byte)'-') + 1)..];
-        return OverheadBytes + (int.TryParse(size, NumberStyles.None, CultureInfo.InvariantCulture, out var bytes) ? bytes : 0L);
+        var name = entry.Span[(entry.Span.LastIndexOf((byte)'/') + 1)..];
+        if (name.Length < GuidLength || !long.TryParse(name[..TimeLength], NumberStyles.AllowHexSpecifier, null, out var milliseconds))
+        {
+            return null;
+        }
+
+        return DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(milliseconds, DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()));
     }
 
     public KeyRange EntriesOf(int queue) => KeyRange.Prefix($"{_prefix}{queue}/");
 
-    public Bytes NewEntry(int queue, int valueBytes) => $"{_prefix}{queue}/{Guid.CreateVersion7():N}-{valueBytes}";
+    /// <summary>Returns null for a key that is in no queue.</summary>
+    public int? QueueOf(Bytes entry)
+    {
+        var folder = entry.ToString()[_prefix.Length..].Split('/')[0];
+        return int.TryParse(folder, NumberStyles.None, CultureInfo.InvariantCulture, out var queue) ? queue : null;
+    }
+
+    public Bytes NewEntry(int queue, Charge charge) => $"{_prefix}{queue}/{Guid.CreateVersion7():N}-{charge.KeySuffix}";
+
+    /// <summary>A queue's checkpoints and entries, which one watch can follow.</summary>
+    /// <remarks>The period is the character before the slash, and the zero is the one after it.</remarks>
+    public KeyRange AllOf(int queue) => KeyRange.Between($"{_prefix}{queue}.", $"{_prefix}{queue}0");
+
+    public Bytes Checkpoint(int queue, StreamId stream)
+    {
+        var hash = Convert.ToHexStringLower(SHA256.HashData(stream.FullKey.Span), 0, GuidLength / 2);
+        return $"{_prefix}{queue}.checkpoints/{hash}-{stream.Namespace.Length}";
+    }
 
     /// <summary>The key is the same if the delivery fails again on another silo, and sorts by the order of publication.</summary>
-    public string DeadLetter(KeyValue entry, int index, Guid subscription)
+    public string DeadLetter(QueuedMessage message, Guid subscription, Charge charge)
     {
-        var name = entry.Key.ToString()[_prefix.Length..].Replace('/', '-');
-        return $"{DeadLetters}{entry.CreateRevision:x16}-{name}-{index:x8}-{subscription:N}";
+        var entry = message.EntryKey.ToString()[_prefix.Length..].Split('-')[0].Replace('/', '-');
+        return $"{DeadLetters}{message.Token.SequenceNumber:x16}-{entry}-{message.Token.EventIndex:x8}-{subscription:N}-{charge.KeySuffix}";
     }
 }

@@ -6,7 +6,7 @@ namespace Granary.Orleans.Queues;
 /// <summary>The metrics of all queue stream providers in a process.</summary>
 internal sealed class QueueMetrics
 {
-    private readonly ConcurrentDictionary<QueueCache, KeyValuePair<string, object?>[]> _owned = new();
+    private readonly ConcurrentDictionary<IObservedQueue, KeyValuePair<string, object?>[]> _owned = new();
     private readonly Counter<long> _rejections;
     private readonly Counter<long> _deadLetters;
 
@@ -16,11 +16,13 @@ internal sealed class QueueMetrics
         _rejections = meter.CreateCounter<long>("granary.queue.rejections", "{write}", "Writes that a full queue has rejected.");
         _deadLetters = meter.CreateCounter<long>("granary.queue.dead_letters", "{letter}", "Deliveries that have become dead letters.");
         meter.CreateObservableGauge("granary.queue.backlog", Backlogs, "By", "The undelivered items of each queue that this silo reads.");
+        meter.CreateObservableGauge(
+            "granary.queue.oldest_item_age", Ages, "s", "The age of the oldest undelivered item of each queue that this silo reads.");
     }
 
-    public void Observe(QueueCache cache, string provider, int queue) => _owned[cache] = [Tag(provider), new("queue", queue)];
+    public void Observe(IObservedQueue observed, string provider, int queue) => _owned[observed] = [Tag(provider), new("queue", queue)];
 
-    public void Forget(QueueCache cache) => _owned.TryRemove(cache, out _);
+    public void Forget(IObservedQueue observed) => _owned.TryRemove(observed, out _);
 
     public void CountRejection(string provider) => _rejections.Add(1, Tag(provider));
 
@@ -30,4 +32,20 @@ internal sealed class QueueMetrics
 
     private IEnumerable<Measurement<long>> Backlogs() =>
         _owned.Select(static one => new Measurement<long>(one.Key.BacklogBytes, one.Value));
+
+    // The producer's clock may be ahead.
+    private IEnumerable<Measurement<double>> Ages() => _owned.Select(static one =>
+    {
+        var age = DateTimeOffset.UtcNow - one.Key.OldestItemTime;
+        return new Measurement<double>(Math.Max(0, age.GetValueOrDefault().TotalSeconds), one.Value);
+    });
+}
+
+/// <summary>A queue that this silo reads. Any thread may read its properties.</summary>
+internal interface IObservedQueue
+{
+    long BacklogBytes { get; }
+
+    /// <summary>Null if the queue is empty.</summary>
+    DateTimeOffset? OldestItemTime { get; }
 }

@@ -17,23 +17,33 @@ internal sealed class QueueWriter(QueueServices services, int queue)
     // An entry is delivered again as a whole after a crash.
     private const int MaxEntryBytes = 64 << 10;
 
+    // A refused handler is repeated, and publishes its earlier items again, so it first waits for room. The wait is short, because the
+    // handler's grain may be needed to make that room.
+    private static readonly TimeSpan HandlerWait = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
     private readonly Lock _gate = new();
-    private readonly BacklogLimit _limit = new(services, queue);
 
     // Has a stream while it is being written.
     private readonly Dictionary<StreamId, Queue<Pending>> _waiting = [];
 
     /// <summary>Completes when the message is stored.</summary>
-    public Task Add(StreamId stream, StoredMessage message)
+    public async Task Add(StreamId stream, StoredMessage message)
     {
-        if (message.Bytes > MaxMessageBytes)
+        using var span = QueueSpans.StartSend(services.Name, stream, message.Count);
+        try
         {
-            throw new ArgumentException(
-                $"The items for {stream} have {message.Bytes} bytes, and one call may publish {MaxMessageBytes}. " +
-                "Split the batch, or store the data elsewhere and publish a reference.");
+            await Enqueue(stream, new Pending(QueueSpans.WithTrace(message))).ConfigureAwait(false);
         }
+        catch (Exception exception)
+        {
+            QueueSpans.Fail(span, exception);
+            throw;
+        }
+    }
 
-        var pending = new Pending(message, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+    private Task Enqueue(StreamId stream, Pending pending)
+    {
         lock (_gate)
         {
             if (_waiting.TryGetValue(stream, out var others))
@@ -57,10 +67,10 @@ internal sealed class QueueWriter(QueueServices services, int queue)
             try
             {
                 var value = services.Serializer.SerializeToArray(new StoredEntry(stream, [.. entry.Select(static one => one.Message)]));
-                var key = services.Keys.NewEntry(queue, value.Length);
+                var charge = Charge.Of(stream, value.Length);
                 Activity.Current = entry[0].Trace is { IsStopped: false } trace ? trace : null;
-                await _limit.Admit(QueueKeys.BacklogBytesOf(key), stream);
-                await services.Write(StoreWrite.Put(key, value), CancellationToken.None);
+                await Admit(stream, charge, entry[0]);
+                await services.Write(StoreWrite.Put(services.Keys.NewEntry(queue, charge), value), CancellationToken.None);
                 entry.ForEach(static pending => pending.Stored.SetResult());
             }
             catch (Exception exception)
@@ -70,30 +80,52 @@ internal sealed class QueueWriter(QueueServices services, int queue)
         }
     }
 
+    private async ValueTask Admit(StreamId stream, Charge charge, Pending first)
+    {
+        var depth = first.Message.Depth;
+        while (await services.Limits.TryAdmit(queue, stream, charge, depth) is { } refusal)
+        {
+            if (depth == 0 || Stopwatch.GetElapsedTime(first.AddedAt) >= HandlerWait)
+            {
+                services.Metrics.CountRejection(services.Name);
+                throw refusal;
+            }
+
+            await Task.Delay(PollInterval);
+        }
+    }
+
+    // The messages of an entry have one depth, because the limit depends on it.
     private List<Pending> TakeEntry(StreamId stream)
     {
         lock (_gate)
         {
             var waiting = _waiting[stream];
-            List<Pending> entry = [];
-            var bytes = 0;
-            while (waiting.TryPeek(out var next) && (entry.Count == 0 || bytes + next.Message.Bytes <= MaxEntryBytes))
+            if (!waiting.TryDequeue(out var first))
+            {
+                _waiting.Remove(stream);
+                return [];
+            }
+
+            List<Pending> entry = [first];
+            var bytes = first.Message.Bytes;
+            var depth = first.Message.Depth;
+            while (waiting.TryPeek(out var next) && next.Message.Depth == depth && bytes + next.Message.Bytes <= MaxEntryBytes)
             {
                 bytes += next.Message.Bytes;
                 entry.Add(waiting.Dequeue());
-            }
-
-            if (entry.Count == 0)
-            {
-                _waiting.Remove(stream);
             }
 
             return entry;
         }
     }
 
-    private sealed record Pending(StoredMessage Message, TaskCompletionSource Stored)
+    private sealed record Pending(StoredMessage Message)
     {
+        public TaskCompletionSource Stored { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
         public Activity? Trace { get; } = Activity.Current;
+
+        public long AddedAt { get; } = Stopwatch.GetTimestamp();
     }
 }

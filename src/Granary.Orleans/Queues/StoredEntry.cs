@@ -7,17 +7,43 @@ namespace Granary.Orleans.Queues;
 [GenerateSerializer, Alias("Granary.QueueEntry")]
 internal sealed record StoredEntry([property: Id(0)] StreamId Stream, [property: Id(1)] StoredMessage[] Messages)
 {
-    /// <summary>In a dead letter, the subscription that has failed.</summary>
+    /// <summary>In a dead letter, the subscription that has failed. In a queue, the only subscription that gets the entry.</summary>
     [Id(2)]
     public Guid Subscription { get; init; }
 
     [Id(3)]
     public DateTimeOffset? FailedAt { get; init; }
+
+    [Id(4)]
+    public string? Error { get; init; }
 }
 
 /// <summary>The items of one call. They stay serialized until delivery, so the queue's silo needs none of their types.</summary>
 [GenerateSerializer, Immutable, Alias("Granary.QueueItems")]
 internal sealed record StoredMessage([property: Id(0)] int Count, [property: Id(1)] byte[] Items, [property: Id(2)] byte[]? Context)
 {
+    /// <summary>The <see cref="HandlerDepth"/> of its producer.</summary>
+    [Id(3)]
+    public int Depth { get; init; }
+
+    /// <summary>How many of the first items the subscriber has handled already. Only a message for one subscription has any.</summary>
+    [Id(4)]
+    public int HandledItems { get; init; }
+
+    /// <summary>The producer's span, in the format of the W3C.</summary>
+    [Id(5)]
+    public string? TraceParent { get; init; }
+
+    [Id(6)]
+    public string? TraceState { get; init; }
+
     public int Bytes => Items.Length + (Context?.Length ?? 0);
 }
+
+/// <summary>The subscribers that are ahead of the slowest one of their stream. It is a stored format.</summary>
+[GenerateSerializer, Alias("Granary.QueueCheckpoint")]
+internal sealed record StoredCheckpoint([property: Id(0)] StreamId Stream, [property: Id(1)] StoredPosition[] Positions);
+
+/// <summary>The token of the last message that a subscription has taken.</summary>
+[GenerateSerializer, Alias("Granary.QueuePosition")]
+internal sealed record StoredPosition([property: Id(0)] Guid Subscription, [property: Id(1)] long Revision, [property: Id(2)] int Index);

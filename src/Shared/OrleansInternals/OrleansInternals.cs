@@ -18,6 +18,10 @@ internal static class OrleansInternals
     public const string ConnectionManagerType = "Orleans.Runtime.Messaging.ConnectionManager, Orleans.Core";
     public const string SiloConnectionType = "Orleans.Runtime.Messaging.SiloConnection, Orleans.Runtime";
     public const string PubSubGrainClass = "Orleans.Streams.PubSubRendezvousGrain";
+    public const string PubSubRuntimeType = "Orleans.Streams.IStreamProviderRuntime, Orleans.Streaming";
+    public const string PubSubStateType = "Orleans.Streams.PubSubGrainState, Orleans.Streaming";
+    public const string SubscriberInterface = "Orleans.Streams.IStreamConsumerExtension";
+    public const string DeliveryTokenClass = "Orleans.Streams.DeliveryToken";
     public const string VersionStoreGrainClass = "Orleans.Runtime.Versions.VersionStoreGrain";
     public const string GrainDirectoryClass = "Orleans.Runtime.GrainDirectory.LocalGrainDirectory";
     public const string MembershipAgentName = "MembershipAgent";
@@ -168,4 +172,46 @@ internal static class OrleansInternals
             [CancellationCategory, ClientDirectoryCategory, WatchdogCategory, $"{MembershipCategory}.MembershipTableManager"],
             static type => OrleansTypes.Has($"{type}, Orleans.Runtime")),
     };
+
+    // Queue streams. The folder Queues/Agent says how they use these.
+
+    public static readonly OrleansInternal AgentCalls = new()
+    {
+        Name = "the pulling agent's calls to a subscriber",
+        Purpose = "see the outcome of each delivery of a queue stream",
+        Without = "no item could leave its queue",
+        IsRequired = true,
+        Probe = static () => OrleansTypes.Has($"{DeliveryTokenClass}, Orleans.Streaming")
+            && OrleansTypes.Has("Orleans.Streams.StreamHandshakeToken, Orleans.Streaming", "Orleans.Streams.StreamSequenceToken Token")
+            && OrleansTypes.Has(
+                $"{SubscriberInterface}, Orleans.Streaming",
+                $"{HandshakeTask} GetSequenceToken(Orleans.Runtime.GuidId, System.Threading.CancellationToken)",
+                $"{HandshakeTask} DeliverBatch(Orleans.Runtime.GuidId, Orleans.Runtime.QualifiedStreamId, " +
+                "Orleans.Streams.IBatchContainer, Orleans.Streams.StreamHandshakeToken, System.Threading.CancellationToken)"),
+    };
+
+    // No probe can check an order of calls.
+    public static readonly OrleansInternal AgentBehavior = new()
+    {
+        Name = "the pulling agent with which queue streams were tested",
+        Purpose = "know when the agent has found all subscribers of a stream",
+        Without = "an item could be deleted before one of its subscribers has it",
+        Probe = static () => OrleansVersions.Loaded == OrleansVersions.Supported,
+    };
+
+    public static readonly OrleansInternal PubSub = new()
+    {
+        Name = "the registry of a stream's producers",
+        Purpose = "remove the queue streams that are no longer in use",
+        Without = "each of them keeps a key in the PubSubStore",
+        Probe = static () =>
+            OrleansTypes.Has(PubSubRuntimeType, "Orleans.Streams.IStreamPubSub PubSub(Orleans.Streams.StreamPubSubType)")
+            && OrleansTypes.Has(PubSubStateType, "System.Collections.Generic.HashSet`1[Orleans.Streams.PubSubPublisherState] Producers")
+            && OrleansTypes.Has(
+                "Orleans.Streams.PubSubPublisherState, Orleans.Streaming",
+                "Orleans.Runtime.QualifiedStreamId Stream",
+                "Orleans.Runtime.GrainId Producer"),
+    };
+
+    private const string HandshakeTask = "System.Threading.Tasks.Task`1[Orleans.Streams.StreamHandshakeToken]";
 }

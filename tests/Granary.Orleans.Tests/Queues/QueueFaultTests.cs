@@ -13,45 +13,6 @@ public sealed class QueueFaultTests(BothServers servers)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Items_wait_while_their_subscribers_cannot_be_looked_up()
-    {
-        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
-        var lookups = 0;
-        await cluster.AddSilo(silo => silo.AddIncomingGrainCallFilter(
-            call => call.MethodName == "RegisterProducer" && ++lookups <= 3 ? throw new IOException("no storage") : call.Invoke()));
-        var stream = cluster.Stream<int>("a", "explicit");
-        await cluster.Reader("reader").Subscribe(stream.StreamId);
-
-        await stream.OnNextAsync(0);
-
-        await cluster.AwaitEntries(0);
-        Assert.Equal([0], cluster.ReceivedBy("reader"));
-        Assert.Equal(4, lookups);
-    }
-
-    [Fact]
-    public async Task A_subscriber_that_leaves_during_the_lookup_costs_another_no_item()
-    {
-        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
-        var lookups = 0;
-        await cluster.AddSilo(silo => silo.AddOutgoingGrainCallFilter(async call =>
-        {
-            await call.Invoke();
-            if (call.MethodName == "RegisterProducer" && ++lookups == 1)
-            {
-                await Task.Run(() => cluster.Reader("leaving").Unsubscribe(cluster.Stream<int>("a", "explicit").StreamId));
-            }
-        }));
-        var stream = cluster.Stream<int>("a", "explicit");
-        await Task.WhenAll(cluster.Reader("leaving").Subscribe(stream.StreamId), cluster.Reader("staying").Subscribe(stream.StreamId));
-
-        await stream.OnNextAsync(0);
-
-        await cluster.AwaitEntries(0);
-        Assert.Equal([0], cluster.ReceivedBy("staying"));
-    }
-
-    [Fact]
     public async Task Items_wait_while_no_silo_has_the_class_of_a_required_subscriber()
     {
         await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
@@ -64,6 +25,7 @@ public sealed class QueueFaultTests(BothServers servers)
         foreach (var key in (string[])["first", "second"])
         {
             await cluster.Stream<int>(key).OnNextAsync(1);
+            await cluster.Await("the waiting item has an age", () => cluster.Gauge("granary.queue.oldest_item_age") > 0);
             var worker = await cluster.AddSilo(static silo => silo.Services.Configure<StreamLifecycleOptions>(
                 GranaryQueueStreams.ProviderName, static agents => agents.StartupState = StreamLifecycleOptions.RunState.AgentsStopped));
             await cluster.Stream<int>(key).OnNextAsync(2);
@@ -74,22 +36,6 @@ public sealed class QueueFaultTests(BothServers servers)
         }
 
         Assert.Contains(cluster.Log.Messages, static line => line.Contains("no silo has ImplicitReaderGrain", StringComparison.Ordinal));
-    }
-
-    [Fact]
-    public async Task An_item_outlasts_the_agents_own_retries()
-    {
-        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
-        var attempts = 0;
-        cluster.OnItem = (_, item) => item == 0 && ++attempts <= 4 ? throw new FormatException() : Task.CompletedTask;
-        await cluster.AddSilo(static silo => silo.Services.Configure<StreamPullingAgentOptions>(
-            GranaryQueueStreams.ProviderName, static agent => agent.MaxEventDeliveryTime = TimeSpan.FromMilliseconds(200)));
-
-        await cluster.Stream<int>("a").OnNextAsync(0);
-        await cluster.Stream<int>("a").OnNextAsync(1);
-
-        await cluster.AwaitEntries(0);
-        Assert.Equal([0, 1], cluster.ReceivedBy("a").Distinct());
     }
 
     [Fact]

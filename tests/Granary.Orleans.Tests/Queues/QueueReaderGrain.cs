@@ -13,6 +13,24 @@ internal interface IQueueReaderGrain : IGrainWithStringKey
     Task Unsubscribe(StreamId stream);
 }
 
+internal interface IForgetfulGrain : IGrainWithStringKey
+{
+    /// <summary>Subscribes for this activation, which does not resume its earlier subscriptions.</summary>
+    Task Subscribe(StreamId stream);
+
+    Task Deactivate();
+}
+
+internal interface ISavingReaderGrain : IGrainWithStringKey
+{
+    /// <summary>The items that have changed its state.</summary>
+    Task<List<int>> Saved();
+
+    Task SaveToken(StreamSequenceToken token);
+
+    Task Deactivate();
+}
+
 [ImplicitStreamSubscription(QueueCluster.Implicit)]
 internal sealed class ImplicitReaderGrain(QueueCluster cluster) : Grain, IGrainWithStringKey, IStreamSubscriptionObserver
 {
@@ -36,4 +54,56 @@ internal sealed class QueueReaderGrain(QueueCluster cluster) : Grain, IQueueRead
     private IAsyncStream<int> Open(StreamId stream) => this.GetStreamProvider(GranaryQueueStreams.ProviderName).GetStream<int>(stream);
 
     private Task Receive(int item, StreamSequenceToken? token) => cluster.Receive(this.GetPrimaryKeyString(), item);
+}
+
+internal sealed class ForgetfulGrain(QueueCluster cluster) : Grain, IForgetfulGrain
+{
+    public Task Subscribe(StreamId stream) => this.GetStreamProvider(GranaryQueueStreams.ProviderName).GetStream<int>(stream)
+        .SubscribeAsync((int item, StreamSequenceToken? _) => cluster.Receive(this.GetPrimaryKeyString(), item));
+
+    public Task Deactivate()
+    {
+        DeactivateOnIdle();
+        return Task.CompletedTask;
+    }
+}
+
+/// <summary>Saves each item with its token, and resumes with that. It compares no tokens itself.</summary>
+[ImplicitStreamSubscription(Namespace)]
+internal sealed class SavingReaderGrain(QueueCluster cluster) : Grain<SavedItems>, ISavingReaderGrain, IStreamSubscriptionObserver
+{
+    public const string Namespace = "saved-numbers";
+
+    public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) => handleFactory.Create<int>().ResumeAsync(Save, State.Token);
+
+    public Task<List<int>> Saved() => Task.FromResult(State.Items.ToList());
+
+    public Task SaveToken(StreamSequenceToken token)
+    {
+        State.Token = token;
+        return WriteStateAsync();
+    }
+
+    public Task Deactivate()
+    {
+        DeactivateOnIdle();
+        return Task.CompletedTask;
+    }
+
+    private async Task Save(int item, StreamSequenceToken? token)
+    {
+        await cluster.Receive(this.GetPrimaryKeyString(), item);
+        State.Items = [.. State.Items, item];
+        await SaveToken(token!);
+    }
+}
+
+[GenerateSerializer]
+internal sealed class SavedItems
+{
+    [Id(0)]
+    public int[] Items { get; set; } = [];
+
+    [Id(1)]
+    public StreamSequenceToken? Token { get; set; }
 }

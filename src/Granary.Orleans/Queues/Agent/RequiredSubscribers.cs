@@ -7,7 +7,7 @@ using Orleans.Providers;
 using Orleans.Providers.Streams.Common;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Queues;
+namespace Granary.Orleans.Queues.Agent;
 
 /// <summary>Pauses a silo's queues while any of <see cref="GranaryQueueOptions.RequiredSubscribers"/> is missing. Thread-safe.</summary>
 /// <remarks>

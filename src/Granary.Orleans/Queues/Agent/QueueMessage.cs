@@ -5,21 +5,29 @@ using Orleans.Runtime;
 using Orleans.Serialization;
 using Orleans.Streams;
 
-namespace Granary.Orleans.Queues;
+namespace Granary.Orleans.Queues.Agent;
 
-/// <summary>A message on its way to a subscriber. Its token is its entry's revision, and the position of its first item there.</summary>
+/// <summary>A message on its way to one subscriber. It records how far its items have been read.</summary>
 [GenerateSerializer, Immutable, Alias("Granary.QueueMessage"), SerializationCallbacks(typeof(OnDeserializedCallbacks))]
 internal sealed class QueueMessage : IBatchContainer, IOnDeserialized
 {
     [NonSerialized]
+    private readonly Delivery? _delivery;
+
+    [NonSerialized]
     private Serializer _serializer;
 
-    public QueueMessage(StreamId stream, EventSequenceTokenV2 token, StoredMessage stored, Serializer serializer)
+    // The item that the reader has been given last, or the number of items once it has asked for more.
+    [NonSerialized]
+    private int? _reading;
+
+    public QueueMessage(StreamId stream, StreamSequenceToken token, StoredMessage stored, Serializer serializer, Delivery? delivery = null)
     {
         StreamId = stream;
         SequenceToken = token;
         Stored = stored;
         _serializer = serializer;
+        _delivery = delivery;
     }
 
     [Id(0)]
@@ -31,17 +39,35 @@ internal sealed class QueueMessage : IBatchContainer, IOnDeserialized
     [Id(2)]
     public StoredMessage Stored { get; }
 
+    /// <summary>Only the message that a cursor gives to the agent has one.</summary>
+    public Delivery? Delivery => _delivery;
+
+    public bool WasRead => _reading is not null;
+
+    /// <summary>
+    /// After a failure, the number of items that the subscriber has handled. Orleans reads an item when the handler has returned for the
+    /// previous one, but reads all before it calls the handler of a batch.
+    /// </summary>
+    public int HandledItems => _reading is { } item && item < Stored.Count ? item : Stored.HandledItems;
+
+    /// <summary>Returns an unread copy.</summary>
+    public QueueMessage With(StoredMessage stored) => new(StreamId, SequenceToken, stored, _serializer);
+
     // As with Orleans' own providers, a subscriber gets only the items of its type.
     public IEnumerable<Tuple<T, StreamSequenceToken>> GetEvents<T>()
     {
+        _reading = Stored.HandledItems;
         var items = _serializer.Deserialize<object[]>(Stored.Items)!;
-        for (var i = 0; i < items.Length; i++)
+        for (var i = Stored.HandledItems; i < items.Length; i++)
         {
             if (items[i] is T item)
             {
+                _reading = i;
                 yield return new(item, new EventSequenceTokenV2(SequenceToken.SequenceNumber, SequenceToken.EventIndex + i));
             }
         }
+
+        _reading = Stored.Count;
     }
 
     public bool ImportRequestContext()

@@ -1,0 +1,95 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Runtime;
+using Orleans.Streams;
+
+namespace Granary.Orleans.Queues.Agent;
+
+/// <summary>Connects Orleans' persistent streams to the writers and readers of a provider's queues.</summary>
+/// <remarks>
+/// <para>An Orleans client has no silo, and reads no queue.</para>
+/// <para>
+/// This folder has all that the queues assume about Orleans' pulling agent and its subscribers. <c>AgentAssumptionTests</c> checks each
+/// assumption against the real agent.
+/// </para>
+/// </remarks>
+internal sealed class QueueAdapter(QueueServices services, IServiceProvider host) : IQueueAdapterFactory, IQueueAdapter, IQueueAdapterCache
+{
+    private readonly Lazy<RequiredSubscribers> _required = new(() => new RequiredSubscribers(services, host));
+    private QueueWriter[] _writers = [];
+
+    public string Name => services.Name;
+
+    /// <summary>Only then does Orleans accept a subscriber's token. The queues skip the items up to it, and never rewind.</summary>
+    public bool IsRewindable => true;
+
+    public StreamProviderDirection Direction => StreamProviderDirection.ReadWrite;
+
+    private IGrainContext CallingAgent => host.GetRequiredService<IGrainContextAccessor>().GrainContext;
+
+    public Task<IQueueAdapter> CreateAdapter() => CreateAdapter(CancellationToken.None);
+
+    public async Task<IQueueAdapter> CreateAdapter(CancellationToken cancellationToken)
+    {
+        // A silo waits for the store as long as Orleans waits for the membership table. An Orleans client does not wait.
+        var retryTime = host.GetService<ILocalSiloDetails>() is null
+            ? TimeSpan.Zero
+            : host.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.MaxJoinAttemptTime;
+        services.Layout = await StartRetries.Run(Open, StartRetries.IsOutage, retryTime, services.Logger, cancellationToken);
+        _writers = [.. Enumerable.Range(0, services.Layout.Count).Select(queue => new QueueWriter(services, queue))];
+        return this;
+
+        Task<QueueLayout> Open() => QueueLayout.Open(services, () => IsOnlySilo(cancellationToken), cancellationToken);
+    }
+
+    public IQueueAdapterCache GetQueueAdapterCache() => this;
+
+    public IStreamQueueMapper GetStreamQueueMapper() => services.Layout.Read;
+
+    public Task<IStreamFailureHandler> GetDeliveryFailureHandler(QueueId queueId) =>
+        Task.FromResult<IStreamFailureHandler>(new NoOpStreamDeliveryFailureHandler(faultOnError: false));
+
+    public Task QueueMessageBatchAsync<T>(
+        StreamId streamId, IEnumerable<T> events, StreamSequenceToken? token, Dictionary<string, object>? requestContext)
+    {
+        if (token is not null)
+        {
+            throw new ArgumentException("The store assigns the token of an item. Pass none.", nameof(token));
+        }
+
+        object[] items = [.. events.Select(static item => (object?)item ?? throw new ArgumentException("An item must not be null."))];
+        var depth = HandlerDepth.TakeFrom(requestContext);
+        var context = requestContext is { Count: > 0 } ? services.Serializer.SerializeToArray(requestContext) : null;
+        var message = new StoredMessage(items.Length, services.Serializer.SerializeToArray(items), context) { Depth = depth };
+        if (message.Bytes > QueueWriter.MaxMessageBytes)
+        {
+            throw new ArgumentException(
+                $"The items for {streamId} have {message.Bytes} bytes, and one call may publish {QueueWriter.MaxMessageBytes}. " +
+                "Split the batch, or store the data elsewhere and publish a reference.");
+        }
+
+        return items.Length == 0 ? Task.CompletedTask : _writers[services.Layout.QueueOf(streamId)].Add(streamId, message);
+    }
+
+    // Each time that an agent takes a queue, it asks for the cache first, and then for the receiver, both in its own turn.
+    public IQueueCache CreateQueueCache(QueueId queueId)
+    {
+        var receiver = new QueueReceiver(services, (int)queueId.GetNumericId(), _required.Value, CallingAgent, host);
+        CallingAgent.SetComponent(receiver);
+        return receiver.Cache;
+    }
+
+    public IQueueAdapterReceiver CreateReceiver(QueueId queueId) => CallingAgent.GetComponent<QueueReceiver>()!;
+
+    private async Task<bool> IsOnlySilo(CancellationToken cancellationToken)
+    {
+        if (host.GetService<ILocalSiloDetails>() is not { SiloAddress: var self })
+        {
+            return false;
+        }
+
+        var table = await host.GetRequiredService<global::Orleans.IMembershipTable>().ReadAllAsync(cancellationToken);
+        return table.Members.All(member => member.Item1.SiloAddress.Equals(self) || member.Item1.Status != SiloStatus.Active);
+    }
+}

@@ -1,0 +1,128 @@
+using System.Collections.Concurrent;
+using Granary.Client;
+using Grpc.Core;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Queues.Limits;
+
+/// <summary>A provider's two limits: that of each queue, and the share of the store that queues and dead letters may fill.</summary>
+internal sealed class QueueLimits
+{
+    // With it, handlers can fill two thirds of the quota, and outside producers half of it, or a quarter with one namespace.
+    private const int QuotaPerLimit = 6;
+
+    // The history can fill the quota until it is compacted, so some producers are admitted even if the store seems full.
+    private const int QuotaPerSmallestLimit = 64;
+    private const long DefaultQuotaBytes = 2L << 30;
+    private const string RefusalMark = "Granary.QueueRefusal";
+
+    private static readonly RangeOptions KeysOnly = new() { KeysOnly = true };
+
+    private readonly ConcurrentDictionary<int, BacklogLimit> _ofQueues = new();
+    private readonly QueueServices _services;
+    private readonly BacklogLimit _ofStore;
+
+    public QueueLimits(QueueServices services)
+    {
+        _services = services;
+        _ofStore = new BacklogLimit(MeasureStore);
+    }
+
+    /// <summary>Whether the exception is one of these refusals. It may have come from another silo.</summary>
+    public static bool IsRefusal(GranaryException exception) => exception.Data.Contains(RefusalMark);
+
+    /// <summary>Counts an entry and returns null, or returns the exception that refuses it.</summary>
+    public async ValueTask<GranaryException?> TryAdmit(int queue, StreamId stream, Charge charge, int depth)
+    {
+        if (await TryAdmitToQueue(queue, stream, charge, depth) is { } refusal)
+        {
+            return refusal;
+        }
+
+        return await _ofStore.TryAdmit(charge, depth) is { } full ? StoreRefusal(stream, full) : null;
+    }
+
+    /// <summary>The same for an entry that replaces a dead letter, and so needs no further space in the store.</summary>
+    public async ValueTask<GranaryException?> TryAdmitToQueue(int queue, StreamId stream, Charge charge, int depth)
+    {
+        var limit = _ofQueues.GetOrAdd(queue, static (queue, limits) => new BacklogLimit(() => limits.MeasureQueue(queue)), this);
+        if (await limit.TryAdmit(charge, depth) is not { } full)
+        {
+            return null;
+        }
+
+        return Refuse(
+            $"The stream {stream} in '{_services.Name}' has {full.BytesOfStream} undelivered bytes, and its queue {queue} has " +
+            $"{full.Bytes}. Try again later, look for a slow or failing subscriber, or raise GranaryQueueOptions.MaxBacklogBytes, " +
+            $"which is {full.Limit}.");
+    }
+
+    /// <summary>The same for a dead letter.</summary>
+    public async ValueTask<GranaryException?> TryAdmitDeadLetter(StreamId stream, Charge charge) =>
+        await _ofStore.TryAdmitDeadLetter(charge) is { } full ? StoreRefusal(stream, full) : null;
+
+    private static GranaryException Refuse(string message)
+    {
+        var refusal = new GranaryException(message, StatusCode.ResourceExhausted, mayHaveHappened: false);
+        refusal.Data[RefusalMark] = true;
+        return refusal;
+    }
+
+    private GranaryException StoreRefusal(StreamId stream, Refusal full) => Refuse(
+        $"Undelivered items and dead letters have {full.Bytes} bytes, of which the stream {stream} in '{_services.Name}' has " +
+        $"{full.BytesOfStream}. They must leave the rest of the store's quota to grain state. Try again later, look for a slow or " +
+        "failing subscriber, redeliver or delete dead letters, or raise Granary:QuotaBackendBytes (--quota-backend-bytes).");
+
+    private async Task<Measurement> MeasureQueue(int queue)
+    {
+        var limit = _services.Options.MaxBacklogBytes;
+        return new Measurement(await UsageOf(_services.Keys.EntriesOf(queue)), limit, limit);
+    }
+
+    private async Task<Measurement> MeasureStore()
+    {
+        var usage = await UsageOf(_services.Keys.OfService);
+        var status = await TryGetStatus();
+        if (status is { QuotaBytes: < 0 })
+        {
+            return new Measurement(usage, long.MaxValue, long.MaxValue);
+        }
+
+        if (status is not { QuotaBytes: > 0 })
+        {
+            // A user who has raised the queues' own limit has presumably raised the quota too.
+            var configured = (double)_services.Options.QueueCount * _services.Options.MaxBacklogBytes;
+            var assumed = (long)Math.Max(DefaultQuotaBytes / QuotaPerLimit, configured);
+            return new Measurement(usage, assumed, assumed);
+        }
+
+        // Where the grains' state takes most of the quota, outside producers must also leave a part of the rest.
+        var limit = status.QuotaBytes / QuotaPerLimit;
+        var availableBytes = status.QuotaBytes - status.DatabaseBytesInUse + usage.Bytes;
+        return new Measurement(usage, limit, Math.Clamp(availableBytes / 3, status.QuotaBytes / QuotaPerSmallestLimit, limit));
+    }
+
+    private async Task<ServerStatus?> TryGetStatus()
+    {
+        try
+        {
+            return await _services.Client.GetStatusAsync();
+        }
+        catch (GranaryException exception) when (!StartRetries.IsOutage(exception))
+        {
+            // A server may reserve its status for the root user.
+            return null;
+        }
+    }
+
+    private async Task<BacklogUsage> UsageOf(KeyRange keys)
+    {
+        var usage = new BacklogUsage();
+        foreach (var stored in (await _services.Client.RangeAsync(keys, KeysOnly)).KeyValues)
+        {
+            usage.Add(Charge.Of(stored.Key));
+        }
+
+        return usage;
+    }
+}

@@ -1,0 +1,59 @@
+using System.Diagnostics;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Queues;
+
+/// <summary>The spans of OpenTelemetry's conventions for messaging, which lead from a producer to each handler.</summary>
+internal static class QueueSpans
+{
+    // A cycle of handlers would make one endless trace. From this depth on, a handler starts a new trace, which links to its producer.
+    private const int MaxDepthOfTrace = 16;
+
+    // The client's name, so that an application needs no further source.
+    private static readonly ActivitySource Source = new("Granary.Client");
+
+    public static Activity? StartSend(string provider, StreamId stream, int count) =>
+        Source.HasListeners() ? Start("send", ActivityKind.Producer, provider, stream, count, parent: default, links: null) : null;
+
+    /// <summary>Records the current span in a message.</summary>
+    public static StoredMessage WithTrace(StoredMessage message) => Activity.Current is { IdFormat: ActivityIdFormat.W3C } span
+        ? message with { TraceParent = span.Id, TraceState = span.TraceStateString }
+        : message;
+
+    public static Activity? StartProcess(string provider, StreamId stream, StoredMessage message, Guid subscription)
+    {
+        if (!Source.HasListeners())
+        {
+            return null;
+        }
+
+        var isTraced = ActivityContext.TryParse(message.TraceParent, message.TraceState, isRemote: true, out var producer);
+        var parent = (message.Depth + 1) % MaxDepthOfTrace == 0 ? default : producer;
+        Activity.Current = null;
+        var span = Start("process", ActivityKind.Consumer, provider, stream, message.Count, parent, isTraced ? [new(producer)] : null);
+        span?.SetTag("messaging.destination.subscription.name", subscription.ToString());
+
+        // Orleans' own filter continues the trace that the request context names.
+        DistributedContextPropagator.Current.Inject(span, carrier: null, static (_, field, value) => RequestContext.Set(field, value));
+        return span;
+    }
+
+    public static void Fail(Activity? span, Exception exception) =>
+        span?.SetStatus(ActivityStatusCode.Error, exception.Message).SetTag("error.type", exception.GetType().FullName);
+
+    // A stream's key may be personal data, and has too many values for a span's name.
+    private static Activity? Start(
+        string operation, ActivityKind kind, string provider, StreamId stream, int count, ActivityContext parent, ActivityLink[]? links)
+    {
+        var destination = stream.GetNamespace() is { Length: > 0 } name ? name : provider;
+        var tags = new ActivityTagsCollection
+        {
+            ["messaging.system"] = "granary",
+            ["messaging.operation.name"] = operation,
+            ["messaging.operation.type"] = operation,
+            ["messaging.destination.name"] = destination,
+            ["messaging.batch.message_count"] = count > 1 ? count : null,
+        };
+        return Source.StartActivity($"{operation} {destination}", kind, parent, tags, links);
+    }
+}
