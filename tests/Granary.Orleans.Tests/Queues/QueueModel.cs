@@ -1,0 +1,250 @@
+using System.Collections.Concurrent;
+using Grpc.Core;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Streams;
+
+namespace Granary.Orleans.Tests.Queues;
+
+/// <summary>An application's troubles, and what its subscribers must have received after them.</summary>
+/// <remarks>
+/// An order passes a chain of handlers, whose first publishes it to two streams. A subscriber that saves its token also reads the orders of
+/// each chain. Every item is a number that is unique in the run, and each stream's numbers increase.
+/// </remarks>
+internal sealed class QueueModel
+{
+    private const int Chains = 6;
+    private const int MaxSilos = 3;
+    private const string Failing = "failing";
+    private const string Forgetful = "forgetful";
+
+    private static readonly TimeSpan RetryTime = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan DrainTime = 4 * Generous;
+
+    private readonly QueueCluster _cluster;
+    private readonly Random _random;
+
+    // By subscriber, the acknowledged items that it must get, in their order.
+    private readonly ConcurrentDictionary<string, ConcurrentQueue<int>> _expected = new();
+    private readonly ConcurrentDictionary<string, Func<int, Task>> _handlers = new();
+    private int _lastNumber;
+    private volatile bool _isRepaired;
+
+    public QueueModel(QueueCluster cluster, Random random)
+    {
+        _cluster = cluster;
+        _random = random;
+        cluster.Options = static queues =>
+        {
+            queues.QueueCount = 2;
+            queues.MaxBacklogBytes = 12_000;
+            queues.RetryTime = RetryTime;
+        };
+        cluster.OnItem = (reader, item) => _handlers.TryGetValue(reader, out var handler) ? handler(item) : Task.CompletedTask;
+        _handlers[Failing] = _ => _isRepaired ? Task.CompletedTask : throw new FormatException();
+        for (var chain = 0; chain < Chains; chain++)
+        {
+            var pause = random.Next(10, 40);
+            Forward($"order-{chain}", pause, $"invoice-{chain}", $"parcel-{chain}");
+            Forward($"invoice-{chain}", random.Next(20), $"receipt-{chain}");
+        }
+    }
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    /// <summary>Publishes orders until each chain has been refused, and leaves the backlog to the next steps.</summary>
+    public Task Burst() => Task.WhenAll(Enumerable.Range(0, Chains).Select(async chain =>
+    {
+        for (var i = 0; i < 100 && await TryPublish($"order-{chain}", QueueCluster.Implicit, $"receipt-{chain}", $"parcel-{chain}"); i++)
+        {
+            await TryPublish($"ledger-{chain}", SavingReaderGrain.Namespace);
+        }
+    }));
+
+    public async Task FillFailingStream()
+    {
+        await AwaitChains();
+        for (var i = 0; await TryPublish(Failing, QueueCluster.Implicit); i++)
+        {
+            Assert.True(i < 200, "The failing stream is never refused.");
+        }
+
+        await CheckHealthyStreams();
+    }
+
+    public async Task KeepSubscriberBusy()
+    {
+        await AwaitChains();
+        var name = $"busy-{NextNumber()}";
+        var subscribed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _cluster.AfterSubscribe = () => Task.WhenAll(Task.Run(subscribed.SetResult), released.Task);
+        var busy = _cluster.Reader(name).Subscribe(_cluster.Stream<int>(name, "explicit").StreamId);
+        try
+        {
+            await subscribed.Task.WaitAsync(Generous, Cancellation);
+            Assert.True(await TryPublish(name, "explicit"));
+            await CheckHealthyStreams();
+        }
+        finally
+        {
+            _cluster.AfterSubscribe = static () => Task.CompletedTask;
+            released.SetResult();
+        }
+
+        await busy;
+    }
+
+    public async Task LoseObserver()
+    {
+        var name = $"room-{NextNumber()}";
+        var attempts = 0;
+        _handlers[name] = _ => Interlocked.Increment(ref attempts) == 1 ? throw QueueCluster.ObserverIsGone() : Task.CompletedTask;
+        await _cluster.Reader(name).Subscribe(_cluster.Stream<int>(name, "explicit").StreamId);
+        for (var i = 0; i < 3; i++)
+        {
+            await TryPublish(name, "explicit");
+        }
+    }
+
+    public async Task LoseClient()
+    {
+        await AwaitChains();
+        var name = $"watched-{NextNumber()}";
+        var client = await _cluster.AddClient();
+        await _cluster.Stream<int>(name, host: client).SubscribeAsync(static (int _, StreamSequenceToken? _) => Task.CompletedTask);
+        await _cluster.Stop(client);
+        Assert.True(await TryPublish(name, QueueCluster.Implicit));
+        await CheckHealthyStreams();
+    }
+
+    public async Task ForgetToResume()
+    {
+        var name = $"{Forgetful}-{NextNumber()}";
+        await _cluster.Grain<IForgetfulGrain>(name).Subscribe(_cluster.Stream<int>(name, "explicit").StreamId);
+        await _cluster.Grain<IForgetfulGrain>(name).Deactivate();
+        await TryPublish(name, "explicit");
+    }
+
+    public async Task AddSilo()
+    {
+        if (_cluster.Hosts.Count < MaxSilos)
+        {
+            await _cluster.AddSilo(static silo => silo.Configure<SiloMessagingOptions>(
+                static messaging => messaging.ClientDropTimeout = TimeSpan.FromSeconds(2)));
+        }
+    }
+
+    public async Task RestartSilo()
+    {
+        await Burst();
+
+        // The handlers publish through the oldest silo, so another one must remain.
+        await AddSilo();
+        await _cluster.Stop(_cluster.Hosts[_random.Next(_cluster.Hosts.Count)]);
+        await AddSilo();
+    }
+
+    /// <summary>Kills the store during a backlog, for longer than the retry time.</summary>
+    public async Task Interrupt(Server server)
+    {
+        await Burst();
+        await server.Kill(Cancellation);
+        await Task.Delay(RetryTime + TimeSpan.FromSeconds(4), Cancellation);
+        await server.StartAgain(Cancellation);
+    }
+
+    public async Task Verify()
+    {
+        _isRepaired = true;
+        await Eventually.Holds("the queues drain", async () => await _cluster.CountEntries() == 0, DrainTime, Cancellation);
+        var letters = (await _cluster.ListLetters()).ToLookup(static letter => letter.StreamId.GetKeyAsString());
+        Assert.All(letters, static ofStream => Assert.Matches($"^({Failing}|{Forgetful})", ofStream.Key));
+        foreach (var (reader, expected) in _expected)
+        {
+            // An item whose write had an unknown outcome may arrive too.
+            var dead = letters[reader].SelectMany(static letter => letter.GetItems<int>()).ToHashSet();
+            var handled = _cluster.ReceivedBy(reader).Distinct().Intersect(expected).Except(dead);
+            Assert.Equal($"{reader}: {string.Join(' ', expected.Except(dead))}", $"{reader}: {string.Join(' ', handled)}");
+        }
+
+        for (var chain = 0; chain < Chains; chain++)
+        {
+            var saved = await _cluster.Grain<ISavingReaderGrain>($"ledger-{chain}").Saved();
+            Assert.Equal(saved.Distinct(), saved);
+            Assert.Empty(ExpectedOf($"ledger-{chain}").Except(saved));
+        }
+
+        await _cluster.AwaitCheckpoints(0);
+    }
+
+    private int NextNumber() => Interlocked.Increment(ref _lastNumber);
+
+    private ConcurrentQueue<int> ExpectedOf(string reader) => _expected.GetOrAdd(reader, static _ => new());
+
+    private void Forward(string reader, int pauseMilliseconds, params string[] next) => _handlers[reader] = async item =>
+    {
+        await Task.Delay(pauseMilliseconds);
+        foreach (var key in next)
+        {
+            await _cluster.Stream<int>(key).OnNextAsync(item);
+        }
+    };
+
+    // The reader with the stream's key must get the item, and so must those at the end of its chain.
+    private async Task<bool> TryPublish(string key, string space, params string[] further)
+    {
+        var item = NextNumber();
+        try
+        {
+            await _cluster.Stream<int>(key, space).OnNextAsync(item);
+        }
+        catch (GranaryException exception) when (exception.StatusCode == StatusCode.ResourceExhausted || exception.MayHaveHappened)
+        {
+            return false;
+        }
+
+        Array.ForEach([key, .. further], reader => ExpectedOf(reader).Enqueue(item));
+        return true;
+    }
+
+    // Handlers come before outside producers, so a healthy stream is certain to have room only after the chains have drained.
+    private async Task AwaitChains()
+    {
+        var stuck = _expected.Keys.Where(static key => key == Failing || key.StartsWith(Forgetful, StringComparison.Ordinal)).ToList();
+        var healthy = _expected.Where(reader => !stuck.Contains(reader.Key)).ToList();
+        await Eventually.Holds("the chains drain", HaveAll, DrainTime, Cancellation);
+
+        // A refusal is repeated for a moment after the deletions.
+        await Eventually.Holds("the queues have room", CheckRoom, Generous, Cancellation);
+
+        Task<bool> HaveAll() => Task.FromResult(healthy.All(reader => !reader.Value.Except(_cluster.ReceivedBy(reader.Key)).Any()));
+
+        async Task<bool> CheckRoom()
+        {
+            var stuckItems = stuck.Sum(reader => ExpectedOf(reader).Count);
+            return await _cluster.CountEntries() <= stuckItems + 4 && await TryPublishToHealthyStreams();
+        }
+    }
+
+    private async Task<bool> TryPublishToHealthyStreams()
+    {
+        var isAccepted = true;
+        for (var i = 0; i < 4; i++)
+        {
+            isAccepted &= await TryPublish($"healthy-{NextNumber()}", QueueCluster.Implicit);
+        }
+
+        return isAccepted;
+    }
+
+    // The deadline is shorter than the timeout of a call to a subscriber that does not respond.
+    private async Task CheckHealthyStreams()
+    {
+        Assert.True(await TryPublishToHealthyStreams(), "A healthy stream was refused.");
+        var healthy = _expected.Keys.Where(static key => key.StartsWith("healthy", StringComparison.Ordinal)).ToList();
+        await Eventually.Holds("healthy streams flow", Flow, TimeSpan.FromSeconds(20), Cancellation);
+
+        Task<bool> Flow() => Task.FromResult(healthy.TrueForAll(reader => !_cluster.ReceivedBy(reader).IsEmpty));
+    }
+}
