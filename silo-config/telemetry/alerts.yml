@@ -121,6 +121,15 @@ groups:
           summary: "A subscriber of type {{ $labels.grain_type }} lags by {{ $value | humanizeDuration }}."
           description: "`granary streams` shows the grain and its last error."
 
+      # An application exports this metric through its own OpenTelemetry.
+      - alert: GranaryQueueItemOld
+        expr: max by (job, provider, queue) (granary_queue_oldest_item_age_seconds) > 120
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "An item has waited in queue {{ $labels.queue }} of {{ $labels.provider }} for {{ $value | humanizeDuration }}."
+          description: "A subscriber is slow, failing or missing. The log of the queue's silo names the stream of each failed delivery."
+
       - alert: GranarySubscriberNearCompaction
         expr: >-
           granary_subscription_lag_seconds / on (job, instance) group_left () (granary_compaction_retention_seconds > 0) > 0.5

@@ -28,6 +28,9 @@ public sealed partial class RoleMetricsTests : RaftTest
            // These need subscribing grains. The Streams suite reads them.
            where !match.Value.StartsWith("granary_subscription_", StringComparison.Ordinal)
 
+           // An application exports these. The Application suite reads them.
+           where !match.Value.StartsWith("granary_queue_oldest_", StringComparison.Ordinal)
+
            // These need a named store. The Server suite reads them.
            where !match.Value.StartsWith("granary_named_store_", StringComparison.Ordinal)
            select match.Value,

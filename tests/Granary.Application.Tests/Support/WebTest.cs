@@ -10,6 +10,9 @@ namespace Granary.Application.Tests.Support;
 /// <summary>The base of tests that run web applications with <c>UseGranary()</c> in their own process.</summary>
 public abstract class WebTest : IAsyncDisposable
 {
+    /// <summary>A setting that maps <c>/metrics</c>, for an application that adds the Prometheus exporter.</summary>
+    protected const string WithMetrics = "Metrics=true";
+
     private readonly List<WebApplication> _apps = [];
 
     protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -71,6 +74,11 @@ public abstract class WebTest : IAsyncDisposable
         builder.UseOrleans(configure);
         var app = builder.Build();
         app.MapHealthChecks("/health");
+        if (settings.Contains(WithMetrics))
+        {
+            app.MapPrometheusScrapingEndpoint();
+        }
+
         app.MapGet("/add", () => Cart(app, "web").Add());
         app.MapGet("/lock", (CancellationToken aborted) => GrainsOf(app).GetGrain<IProbeGrain>("web").TakeLock(aborted));
         try

@@ -1,10 +1,13 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Text.RegularExpressions;
 using Granary.Client;
+using Granary.Orleans;
 using Microsoft.Extensions.DependencyInjection;
 using OpenTelemetry;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
+using Orleans.Streams;
 
 namespace Granary.Application.Tests.Web;
 
@@ -45,6 +48,40 @@ public sealed class RequestFlowTests : WebTest
                 yield return span;
             }
         }
+    }
+
+    [Fact]
+    public async Task A_trace_leads_through_a_queue_to_the_write_of_its_handler()
+    {
+        using var spans = new Exported<Activity>();
+        var app = await Start(silo => silo.UseGranary().Services
+            .AddOpenTelemetry().WithTracing(traces => traces.AddProcessor(new SimpleActivityExportProcessor(spans))));
+        using var checkout = new Activity("checkout") { ActivityTraceFlags = ActivityTraceFlags.Recorded }.Start();
+        var streams = app.Services.GetRequiredService<IClusterClient>().GetStreamProvider(GranaryQueueStreams.ProviderName);
+
+        await streams.GetStream<int>("parcels", "traced").OnNextAsync(0);
+
+        await Eventually.Holds("the handler's write is traced", () => Task.FromResult(CallsOfHandler().Any()), Generous, Cancellation);
+        Assert.All(CallsOfHandler(), call => Assert.Equal(checkout.TraceId, call.TraceId));
+
+        IEnumerable<Activity> CallsOfHandler() => spans.Items.Where(static span => span.DisplayName == "process parcels")
+            .SelectMany(handler => spans.Items.Where(span => span.ParentSpanId == handler.SpanId));
+    }
+
+    [Fact]
+    public async Task The_applications_Prometheus_exporter_has_the_queue_metrics_of_the_alerts()
+    {
+        var alerts = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "silo-config", "telemetry", "alerts.yml"), Cancellation);
+        var name = Assert.Single(alerts.Split('(', ')'), static word => word.StartsWith("granary_queue_", StringComparison.Ordinal));
+        var app = await Start(
+            static silo => silo.UseGranary().Services.AddOpenTelemetry().WithMetrics(static meters => meters.AddPrometheusExporter()),
+            WithMetrics);
+        using var http = new HttpClient();
+
+        await Eventually.Holds("a queue is reported", IsReported, Generous, Cancellation);
+
+        async Task<bool> IsReported() =>
+            Regex.IsMatch(await http.GetStringAsync($"{app.Urls.Single()}/metrics", Cancellation), $"\n{name}{{.*provider=.*queue=");
     }
 
     [Fact]

@@ -65,6 +65,9 @@ public sealed partial class MetricsTests
             // These need subscribing grains. The Streams suite reads them.
             asked.RemoveAll(static name => name.StartsWith("granary_subscription_", StringComparison.Ordinal));
 
+            // An application exports these. The Application suite reads them.
+            asked.RemoveAll(static name => name.StartsWith("granary_queue_oldest_", StringComparison.Ordinal));
+
             // These need a named store. StoreCommandTests reads them.
             asked.RemoveAll(static name => name.StartsWith("granary_named_store_", StringComparison.Ordinal));
 
@@ -231,6 +234,13 @@ public sealed partial class MetricsTests
                     promql_expr_test:
                       - { expr: 'count(ALERTS{alertname="GranarySubscriberNearCompaction"})', eval_time: 5m, exp_samples: [] }
                       - { expr: 'count(ALERTS{alertname="GranarySubscriberNearCompaction"})', eval_time: 6m, exp_samples: [{ value: 2 }] }
+                  - interval: 1m
+                    input_series:
+                      - { series: 'granary_queue_oldest_item_age_seconds{provider="orders", queue="0"}', values: "0+60x9" }
+                      - { series: 'granary_queue_oldest_item_age_seconds{provider="orders", queue="1"}', values: "5+0x9" }
+                    promql_expr_test:
+                      - { expr: 'count(ALERTS{alertname="GranaryQueueItemOld"})', eval_time: 2m, exp_samples: [] }
+                      - { expr: 'count(ALERTS{alertname="GranaryQueueItemOld"})', eval_time: 5m, exp_samples: [{ value: 1 }] }
                   - interval: 1m
                     input_series:
                       - { series: 'granary_named_store_state{store="ready", instance="a"}', values: "1+0x40" }
