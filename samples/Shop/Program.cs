@@ -23,4 +23,11 @@ app.MapPost("/orders/{customer}", async (string customer, IGrainFactory grains) 
 app.MapGet("/orders/{customer}", (string customer, IGrainFactory grains) => grains.GetGrain<IShippingGrain>(customer).Shipped());
 app.MapGet("/failed-orders", (DeadLetters letters, CancellationToken aborted) =>
     letters.ListAsync(aborted).SelectMany(letter => letter.GetItems<Order>()));
+app.MapPost("/failed-orders/retry", async (DeadLetters letters, CancellationToken aborted) =>
+{
+    foreach (var letter in await letters.ListAsync(aborted).ToListAsync(aborted))
+    {
+        await letters.RedeliverAsync(letter.Id, aborted);
+    }
+});
 app.Run();

@@ -93,6 +93,7 @@ public sealed class ShopTests : SampleTest
         await AwaitText(instance, "/orders/1", "\"products\":[\"tea\"],\"cents\":250");
         await AwaitText(other, "/prices/tea", "\"250\"");
         Assert.Equal("[]", await other.GetStringAsync("/failed-orders", Cancellation));
+        (await other.PostAsync("/failed-orders/retry", content: null, Cancellation)).EnsureSuccessStatusCode();
     }
 
     private static Task AwaitText(HttpClient instance, string path, string text)
