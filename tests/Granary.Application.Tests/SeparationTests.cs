@@ -25,7 +25,7 @@ public sealed class SeparationTests : EmbeddedTest
         await using var lease = await store.GrantLeaseAsync(TimeSpan.FromMinutes(1), Cancellation);
         await Eventually.Holds("an order is billed", OrderIsBilled, Generous, Cancellation);
         await AwaitKey(host, "shipped/1");
-        Assert.Equal(["IDeliveryExtension", "IGranarySubscriber", "ISubscriptionGrain"], rejected.Distinct().Order());
+        Assert.Equal(["IDeliveryExtension", "IGranarySubscriber"], rejected.Distinct().Order());
 
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Cart(host, "cart").Add());
         await using var client = await OrleansClientHost.Connect(

@@ -10,6 +10,9 @@ public interface IToldGrain : IGranarySubscriber
     /// </summary>
     Task<List<string>> Notes();
 
+    /// <summary>The number of events in each call that this activation has accepted.</summary>
+    Task<List<int>> CallSizes();
+
     /// <summary>Rejects this many deliveries before it accepts any.</summary>
     Task Refuse(int times);
 }

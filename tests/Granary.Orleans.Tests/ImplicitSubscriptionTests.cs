@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
-using Orleans.Metadata;
+using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
@@ -27,7 +27,6 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         await using var client = new GranaryClient(server.Address);
         var before = await client.PutAsync(Key("/a"), "0", cancellationToken: Cancellation);
         using var silo = await Silo(server);
-        await IsFollowed(client);
         var first = (await client.Txn().Then(
             Op.Put(Key("/a"), "1"), Op.Put(Key(), "1"), Op.Put(Key("0/a"), "1")).CommitAsync(Cancellation)).Revision;
         foreach (var name in (string[])["", " /x", "\t", "\u2003/x", new string('n', 1_000_000)])
@@ -54,7 +53,6 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         var expected = new List<string>();
         var silos = new Stack<IHost>();
         silos.Push(await Silo(server));
-        await IsFollowed(client);
         silos.Push(await Silo(server));
         for (var i = 0; i < Changes; i++)
         {
@@ -93,7 +91,6 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         await using var client = new GranaryClient(server.Address);
         using (var silo = await Silo(server))
         {
-            await IsFollowed(client);
             await silo.StopAsync(Cancellation);
         }
 
@@ -127,7 +124,6 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         var server = servers.Of(Product.Granary);
         await using var client = new GranaryClient(server.Address);
         using var silo = await Silo(server);
-        await IsFollowed(client);
         foreach (var (prefix, id) in new[] { ("numbered/", "17"), ("numbered/", "-3"), ("guid/", $"{Guid.NewGuid()}") })
         {
             var reply = _name + id;
@@ -142,47 +138,68 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
-    public async Task A_compacted_checkpoint_is_a_gap_only_if_the_prefix_may_have_changed()
+    public async Task The_first_start_continues_at_the_checkpoint_of_an_earlier_release()
     {
-        await using var server = await Server.Start(Product.Granary, Cancellation);
+        var server = servers.Of(Product.Granary);
         await using var client = new GranaryClient(server.Address);
-        var checkpoint = $"{ImplicitSubscription.CheckpointPrefix(_service)}told/told%2F";
-        await client.Txn().Then(Op.Put(Key("/a"), ""), Op.Put(Key("/b"), ""), Op.Put(Key("/c"), "")).CommitAsync(Cancellation);
-        using (var silo = await Silo(server))
-        {
-            await IsFollowed(client);
-            Operation[] changes = [Op.Put(Key("/a"), "1"), Op.Delete(Key("/c")), Op.Put(Key("/d"), ""), Op.Put(Key("/e"), "")];
-            await Reaches((await client.Txn().Then(changes).CommitAsync(Cancellation)).Revision);
-            await silo.StopAsync(Cancellation);
-        }
+        var delivered = (await client.PutAsync(Key("/a"), "", cancellationToken: Cancellation)).Revision;
+        await client.PutAsync($"orleans/{_service}/subscriptions/told/told%2F", $"{delivered}", cancellationToken: Cancellation);
+        var pending = (await client.PutAsync(Key("/b"), "", cancellationToken: Cancellation)).Revision;
 
-        var delivered = 4;
-        Assert.False(await ReportsGapAfter(Op.Put("unrelated", "")));
-        Assert.True(await ReportsGapAfter(Op.Delete(Key("/b"))));
-        Assert.True(await ReportsGapAfter(Op.Put(Key("/a"), "2")));
-        Assert.False(await ReportsGapAfter(Op.Put("unrelated", "")));
+        using var silo = await Silo(server);
 
-        // An earlier release writes the checkpoint without the number of keys.
-        Assert.True(await ReportsGapAfter(Op.Put(checkpoint, default, new PutOptions { KeepValue = true })));
+        await Eventually.Holds("a change arrives", async () => (await Notes(silo)).Count > 0, Generous, Cancellation);
+        Assert.Equal([$"{pending} {Key("/b")}"], await Notes(silo));
+        await silo.StopAsync(Cancellation);
+    }
 
-        async Task<bool> ReportsGapAfter(Operation change)
-        {
-            var revision = (await client.Txn().Then(change).CommitAsync(Cancellation)).Revision;
-            await client.CompactAsync(revision, cancellationToken: Cancellation);
-            using var silo = await Silo(server);
-            await Reaches(revision);
-            var added = (await Notes(silo))[delivered..];
-            delivered += added.Count;
-            await silo.StopAsync(Cancellation);
-            return added.Exists(static note => note.Contains(" now ", StringComparison.Ordinal));
-        }
+    [Fact]
+    public async Task A_failing_grain_delays_no_other()
+    {
+        var server = servers.Of(Product.Granary);
+        await using var client = new GranaryClient(server.Address);
+        using var silo = await Silo(server);
+        await Grain(silo).Refuse(int.MaxValue);
+        var refused = (await client.PutAsync(Key(), "", cancellationToken: Cancellation)).Revision;
+        await client.PutAsync(Key("-other"), "", cancellationToken: Cancellation);
 
-        Task Reaches(long revision) => Eventually.Holds(
-            "the checkpoint advances",
-            async () => long.Parse((await client.GetAsync(checkpoint, Cancellation))!.Value.Span, provider: null) >= revision,
-            Generous,
-            Cancellation);
+        await Eventually.Holds("the other has it", async () => (await Notes(silo, $"{_name}-other")).Count > 0, Generous, Cancellation);
+
+        await Grain(silo).Refuse(0);
+        await Eventually.Holds("it is repeated", async () => (await Notes(silo)).Count > 0, Generous, Cancellation);
+        Assert.Equal([$"{refused} {Key()}"], await Notes(silo));
+        await silo.StopAsync(Cancellation);
+    }
+
+    [Fact]
+    public async Task A_large_revision_arrives_in_one_call_also_after_a_failure()
+    {
+        var server = servers.Of(Product.Granary);
+        await using var client = new GranaryClient(server.Address);
+        var keys = Enumerable.Range(0, 30).Select(i => Key($"/{i:00}")).ToList();
+        await Task.WhenAll(keys.Select(key => client.PutAsync(key, new string('v', 100_000), cancellationToken: Cancellation)));
+        using var silo = await Silo(server);
+        await Grain(silo).Refuse(1);
+
+        await client.DeleteAsync(KeyRange.Prefix(Key("/")), cancellationToken: Cancellation);
+
+        await Eventually.Holds("it arrives", async () => (await Grain(silo).CallSizes()).Count > 0, Generous, Cancellation);
+        Assert.Equal([keys.Count], await Grain(silo).CallSizes());
+        await silo.StopAsync(Cancellation);
+    }
+
+    [Fact]
+    public async Task A_silo_without_any_provider_starts_in_development()
+    {
+        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { EnvironmentName = Environments.Development });
+        builder.Logging.ClearProviders();
+        builder.UseOrleans(static silo => silo.UseLocalhostClustering(LoopbackPorts.Take(), gatewayPort: 0));
+        using var host = builder.Build();
+
+        await host.StartAsync(Cancellation);
+
+        Assert.Equal(SiloStatus.Active, host.Services.GetRequiredService<ISiloStatusOracle>().CurrentStatus);
+        await host.StopAsync(Cancellation);
     }
 
     [Fact]
@@ -198,7 +215,6 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
 
         // A delivery shows that the watch exists.
         await using var source = new GranaryClient(first.Address);
-        await IsFollowed(source);
         await source.PutAsync($"{ToldGrain.Prefix}other", "", cancellationToken: Cancellation);
         await Eventually.Holds("it is delivered", async () => (await Notes(silo, "other")).Count > 0, Generous, Cancellation);
 
@@ -229,7 +245,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
             Assert.Equal(warnings, log.CountOf(Warning));
         }
 
-        await grains.GetGrain<ISubscriptionGrain>($"told|orleans/{_service}/storage/Default/told/").Work();
+        _ = ChangesBinding.Of(typeof(OfAll), GrainType.Create("all"), silo.Services).Single();
         Assert.Equal(2, log.CountOf(Warning));
         await silo.StopAsync(Cancellation);
     }
@@ -238,17 +254,9 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     public void Invalid_implicit_subscriptions_are_reported_at_the_start()
     {
         using var silo = Builder(servers.Of(Product.Granary)).Build();
-        var types = silo.Services.GetRequiredService<GrainTypeResolver>();
-        Assert.Contains(
-            nameof(IGranarySubscriber), Assert.Throws<InvalidOperationException>(() => ImplicitSubscription.Of([typeof(NoSubscriber)], types, "s")).Message, StringComparison.Ordinal);
-        foreach (var endless in new[] { typeof(OfAll), typeof(OfPlaces) })
-        {
-            Assert.Contains("does not overlap", Assert.Throws<InvalidOperationException>(() => ImplicitSubscription.Of([endless], types, "s")).Message, StringComparison.Ordinal);
-        }
-
-        Assert.Empty(ImplicitSubscription.Of([typeof(CounterGrain)], types, "s"));
-        var told = Assert.Single(ImplicitSubscription.Of([typeof(ToldGrain)], types, "s"));
-        Assert.Equal(told, ImplicitSubscription.Parse(told.Key));
+        var refused = Assert.Throws<InvalidOperationException>(
+            () => ChangesBinding.Of(typeof(NoSubscriber), GrainType.Create("none"), silo.Services).ToList());
+        Assert.Contains(nameof(IGranarySubscriber), refused.Message, StringComparison.Ordinal);
     }
 
     private string Key(string rest = "") => ToldGrain.Prefix + _name + rest;
@@ -256,15 +264,6 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     private Task<List<string>> Notes(IHost silo, string? name = null) => Grain(silo, name).Notes();
 
     private IToldGrain Grain(IHost silo, string? name = null) => silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IToldGrain>(name ?? _name);
-
-    // Waits until the three subscriptions of this assembly are active, after which every change is delivered.
-    private Task IsFollowed(GranaryClient client) => Eventually.Holds(
-        "it is noted from where on",
-        async () => (await client.RangeAsync(
-            KeyRange.Prefix(ImplicitSubscription.CheckpointPrefix(_service)), cancellationToken: Cancellation))
-            .KeyValues.Count(static stored => stored.Key.Span.EndsWith("%2F"u8)) == 3,
-        Extended,
-        Cancellation);
 
     private async Task<IHost> Silo(Server server)
     {
@@ -290,14 +289,9 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     [ImplicitGranarySubscription("a/")]
     private sealed class NoSubscriber;
 
+    // Abstract, so that Orleans does not discover it.
     [ImplicitGranarySubscription("")]
-    private sealed class OfAll : Subscriber;
-
-    [ImplicitGranarySubscription("orleans/s/subscriptions/x")]
-    private sealed class OfPlaces : Subscriber;
-
-    // Not a grain, so that Orleans does not discover it.
-    private abstract class Subscriber : IGranarySubscriber
+    private abstract class OfAll : IGranarySubscriber
     {
         public Task OnChangesAsync(GranaryChanges changes) => Task.CompletedTask;
     }

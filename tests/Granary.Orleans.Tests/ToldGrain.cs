@@ -9,6 +9,7 @@ public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGra
 {
     public const string Prefix = "told/";
 
+    private readonly List<int> _callSizes = [];
     private int _refusals;
 
     public async Task OnChangesAsync(GranaryChanges changes)
@@ -19,6 +20,7 @@ public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGra
             throw new InvalidOperationException("not now");
         }
 
+        _callSizes.Add(changes.Events.Count);
         if (changes.IsAfterReset)
         {
             told.State.Notes.Add("reset");
@@ -30,6 +32,8 @@ public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGra
     }
 
     public Task<List<string>> Notes() => Task.FromResult(told.State.Notes);
+
+    public Task<List<int>> CallSizes() => Task.FromResult(_callSizes);
 
     public Task Refuse(int times)
     {

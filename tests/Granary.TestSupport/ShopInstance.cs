@@ -56,12 +56,17 @@ public sealed class ShopInstance
         await AwaitKey($"billed/{id}");
     }
 
-    /// <summary>Waits for the first checkpoint of the providers' subscription, which covers only later orders.</summary>
+    /// <summary>Waits until the providers' subscription covers later orders. A release starts it in the background.</summary>
     public Task AwaitSubscriptions(string serviceId = "granary")
     {
-        var folder = $"orleans/{serviceId}/subscriptions";
-        var checkpoints = new RangeRequest { Key = Utf8Text.Bytes($"{folder}/"), RangeEnd = Utf8Text.Bytes($"{folder}0") };
-        return Eventually.Holds("the subscription starts", async () => (await Read(checkpoints)).Count > 0, Generous, _cancellation);
+        return Eventually.Holds(
+            "the subscription starts",
+            async () => await HasKeys($"orleans/{serviceId}/subscriptions") || await HasKeys("orleans/granary/streams/implicit/invoice"),
+            Generous,
+            _cancellation);
+
+        async Task<bool> HasKeys(string folder) =>
+            (await Read(new RangeRequest { Key = Utf8Text.Bytes($"{folder}/"), RangeEnd = Utf8Text.Bytes($"{folder}0") })).Count > 0;
     }
 
     /// <summary>Waits for the next tick of a cart's reminder.</summary>

@@ -23,7 +23,7 @@ internal sealed class ApplicationChecks(List<ServiceDescriptor> added)
     private const string OwnMembership = "an embedded server keeps its silo's membership in its own engine";
     private const string RemoveEndpoints = "remove ConfigureEndpoints() and any EndpointOptions from the silo's configuration";
 
-    private bool UsesEmbeddedStore => added.Effective<IGranaryClient>() is null or InProcessClientRegistration;
+    public bool UsesEmbeddedStore => added.Effective<IGranaryClient>() is null or InProcessClientRegistration;
 
     /// <summary>Refuses what cannot work. It runs before the silo is built, and before a single server grows.</summary>
     /// <exception cref="SettingsException">The message names the call to remove.</exception>

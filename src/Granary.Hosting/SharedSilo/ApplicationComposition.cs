@@ -1,6 +1,8 @@
 using Granary.Hosting.Internals;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Startup;
+using Granary.Streams;
+using Granary.Streams.Registry;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -26,7 +28,16 @@ internal static class ApplicationComposition
         services.AddSingleton<StoreGrainTypes>();
         ApplicationFilters.AddTo(services, added);
         AddLifecycle(services);
-        return new ApplicationChecks(added);
+
+        // The silo's own agent delivers the subscriptions of Granary.Orleans, so that operators can list them.
+        var checks = new ApplicationChecks(added);
+        if (checks.UsesEmbeddedStore && added.Exists(static service => service.ServiceType == typeof(IConfigureOptions<ClientBindings>)))
+        {
+            services.Configure<ClientBindings>(static bindings => bindings.IsSameStore = true);
+            builder.UseOrleans(static silo => silo.AddGranaryDurableSubscriptions());
+        }
+
+        return checks;
     }
 
     private static void AddLifecycle(IServiceCollection services)

@@ -1,6 +1,7 @@
 using System.Text;
 using Granary.Hosting.Internals;
 using Granary.Hosting.Startup;
+using Granary.Streams.Registry;
 
 namespace Granary.Hosting.SharedSilo;
 
@@ -42,10 +43,12 @@ internal sealed class ApplicationFilters(StoreGrainTypes storeGrains)
 
     private static bool IsDelivery(IGrainCallContext call) => call.InterfaceName switch
     {
-        "Granary.Streams.Subscribers.IDeliveryExtension" or "Granary.Orleans.Streams.Implicit.ISubscriptionGrain" => true,
+        "Granary.Streams.Subscribers.IDeliveryExtension" => true,
 
-        // This interface is public, so the application can call it too.
-        "Granary.Orleans.IGranarySubscriber" => call.SourceId?.Type.ToString() == "subscription",
+        // This interface is public, so the application can call it too. An earlier release calls it from a grain.
+        "Granary.Orleans.IGranarySubscriber" => call.SourceId is { } source && !source.IsClient()
+            ? source.Type.ToString() == "subscription"
+            : RequestContext.Get(ISubscriberAdapter.ContextKey) is true,
         _ => false,
     };
 

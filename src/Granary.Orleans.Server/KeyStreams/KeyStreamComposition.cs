@@ -1,5 +1,5 @@
-using Granary.Grains.Serialization;
 using Granary.Orleans.Server.Deployments;
+using Granary.Orleans.Streams.Implicit;
 using Granary.Streams;
 using Granary.Streams.Delivery;
 using Granary.Streams.Hosting;
@@ -18,9 +18,10 @@ internal static class KeyStreamComposition
     public static void AddTo(ISiloBuilder silo)
     {
         var services = silo.AddSubscribingGrains().Services;
-        ProtobufCodec.AddTo(services).AddSingleton(new ProtobufCodec { IsOnlyForGranary = true });
-        services.AddSingleton<ClientStreamStore>().AddSingleton<IStreamStore>(static all => all.GetRequiredService<ClientStreamStore>());
-        services.AddSingleton<ImplicitBindings>().AddSingleton<SubscriptionMetrics>().AddSingleton<PartitionOwnership>();
+        services.Configure<ClientBindings>(static bindings => bindings.IsSameStore = true);
+        services.AddSingleton<ClientStreamStore, RelayedStreamStore>();
+        services.AddSingleton<IStreamStore>(static all => all.GetRequiredService<ClientStreamStore>());
+        services.AddSingleton(ImplicitBindings.OfSilo).AddSingleton<SubscriptionMetrics>().AddSingleton<PartitionOwnership>();
         services.AddClientSubscriber().AddSingleton<KeyStreamProvider, GrainKeyStreams>().AddKeyedSingleton<IStreamProvider>(
             CommitStream.ProviderName, static (provider, _) => provider.GetRequiredService<KeyStreamProvider>());
 
@@ -28,8 +29,9 @@ internal static class KeyStreamComposition
         services.AddSingleton<IChangeSource>(static provider =>
             ActivatorUtilities.CreateInstance<ClientSource>(provider, provider.GetRequiredService<IStreamStore>().Keys));
 
-        services.AddSingleton<IGrainPropertiesProvider>(static provider => new DeliveryProperties(HasReplica(provider)));
-        services.AddSingleton<ReplicaDelivery>().AddSingleton<RemoteDelivery>().AddSingleton<RunningAgent>();
+        services.AddSingleton<IGrainPropertiesProvider>(static provider =>
+            new DeliveryProperties(provider.GetRequiredService<ImplicitBindings>(), HasReplica(provider)));
+        services.AddSingleton<ReplicaDelivery>().AddSingleton<RemoteDelivery>();
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => HasReplica(provider)
             ? provider.GetRequiredService<ReplicaDelivery>()
             : provider.GetRequiredService<RemoteDelivery>());

@@ -1,4 +1,5 @@
 using Granary.Orleans.Server.Stores;
+using Granary.Orleans.Streams.Implicit;
 using Granary.Streams.Delivery;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;

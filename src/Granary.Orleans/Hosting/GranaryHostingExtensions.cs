@@ -43,7 +43,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryClustering(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions();
+        builder.Services.AllowClientExceptions().AddStoreCodec();
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
         builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>());
@@ -55,7 +55,7 @@ public static class GranaryHostingExtensions
     public static IClientBuilder UseGranaryClustering(this IClientBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions();
+        builder.Services.AllowClientExceptions().AddStoreCodec();
         builder.Services.AddSingleton<IGatewayListProvider, GranaryGatewayList>();
         return builder;
     }
@@ -72,7 +72,7 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        builder.Services.AllowClientExceptions();
+        builder.Services.AllowClientExceptions().AddStoreCodec();
         builder.Services.AddOptions<GranaryGrainStorageOptions>(name)
             .Configure(configure ?? (static _ => { }))
             .Validate(static options => options.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be greater than 0.");
@@ -94,7 +94,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryReminderService(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions();
+        builder.Services.AllowClientExceptions().AddStoreCodec();
         builder.AddReminders();
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IReminderTable, GranaryReminderTable>();
@@ -112,7 +112,7 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        builder.Services.AllowClientExceptions();
+        builder.Services.AllowClientExceptions().AddStoreCodec();
         return builder.AddGrainDirectory(name, static (services, name) => new GranaryGrainDirectory(
             name,
             services.GetRequiredService<IGranaryClient>(),
@@ -127,7 +127,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryLeaseProvider(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions();
+        builder.Services.AllowClientExceptions().AddStoreCodec();
         builder.Services.AddSingleton<ILeaseProvider, GranaryLeaseProvider>();
         return builder;
     }
@@ -140,8 +140,8 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder AddGranaryImplicitSubscriptions(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions();
-        builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, SubscriptionKeeper>());
+        builder.Services.AllowClientExceptions().AddStoreCodec();
+        ImplicitSubscriptions.AddTo(builder.Services);
         return builder;
     }
 }

@@ -1,6 +1,6 @@
 namespace Granary.Streams.Delivery;
 
-/// <summary>Holds the agent of an application's silo, which is replaced when its store restarts or is reset.</summary>
+/// <summary>Gives the store's silo the agent that delivers its replica's changes on an application's separate silo.</summary>
 internal sealed class RunningAgent
 {
     /// <summary>Null while that silo is not active.</summary>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using Granary.Mvcc.Keys;
 using Granary.Platform;
@@ -57,18 +58,18 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
     public async Task<long> StartOf(ImplicitBinding binding, CancellationToken cancellationToken)
     {
         var key = Only(store.Keys.ImplicitStarts + binding.Partition(0).Source);
-        var marker = await StartDelays.Retry<KeyValue, TimeoutException>(FindOrWrite, Report, TimeProvider.System, cancellationToken);
-        return marker.CreateRevision + 1;
+        var earlier = binding.EarlierCheckpoint is { } name ? Only(name) : key;
+        return await StartDelays.Retry<long, TimeoutException>(FindOrWrite, Report, TimeProvider.System, cancellationToken);
 
-        async Task<KeyValue> FindOrWrite()
+        async Task<long> FindOrWrite()
         {
             if (source.Find(key) is { } known)
             {
-                return known;
+                return StartOf(known, source.Find(earlier));
             }
 
-            var response = await store.Txn(new TxnRequest { Success = { Put(key, []), Get(key) } }, cancellationToken);
-            return response.Responses[1].ResponseRange.Kvs[0];
+            var response = await store.Txn(new TxnRequest { Success = { Put(key, []), Get(key), Get(earlier) } }, cancellationToken);
+            return StartOf(response.Responses[1].ResponseRange.Kvs[0], response.Responses[2].ResponseRange.Kvs.SingleOrDefault());
         }
 
         bool Report(TimeoutException timeout)
@@ -77,6 +78,12 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
             return true;
         }
     }
+
+    // An earlier release may still be delivering and advancing its checkpoint. That only makes both deliver the same changes.
+    private static long StartOf(KeyValue marker, KeyValue? earlier) =>
+        earlier is not null && long.TryParse(earlier.Value.Span, NumberStyles.None, CultureInfo.InvariantCulture, out var delivered)
+            ? Math.Min(delivered, marker.CreateRevision) + 1
+            : marker.CreateRevision + 1;
 
     private static bool IsValid(Checkpoint checkpoint, long writtenAt) =>
         checkpoint.Next > 0 && checkpoint.Next <= writtenAt && checkpoint.Lagging.All(static one => one is { Id.Length: > 0, Next: > 0 });

@@ -36,7 +36,7 @@ public static class GranaryStreamsExtensions
         silo.Services.AddSingleton<WatchSubscriber>().AddSingleton<WatchStreamMetrics>().AddSingleton<WatchDemand>();
         silo.Services.AddClientSubscriber().AddSingleton<KeyStreamProvider, SiloKeyStreamProvider>();
         silo.Services.AddSingleton<CommitFanOut>().AddSingleton<IChangeSource, ReplicaSource>();
-        silo.Services.AddSingleton<ImplicitBindings>().AddSingleton<SubscriptionMetrics>();
+        silo.Services.AddSingleton(ImplicitBindings.OfSilo).AddSingleton<SubscriptionMetrics>();
         silo.Services.AddSingleton<IConfigurationValidator, ImplicitSubscriptionCheck>();
         silo.Services.AddKeyedSingleton<IStreamProvider, SiloStreamProvider>(CommitStream.ProviderName);
         silo.Services.AddKeyedSingleton<IStreamProvider>(

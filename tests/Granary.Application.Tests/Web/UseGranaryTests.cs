@@ -128,6 +128,21 @@ public sealed class UseGranaryTests : WebTest
         await Stop(app);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_list_of_subscriptions_has_those_of_the_providers(bool isHosted)
+    {
+        await using var host = isHosted ? await GranaryHost.StartAsync(NewServer(), static silo => silo.AddShop(), Cancellation) : null;
+        await (isHosted ? Task.CompletedTask : Start());
+
+        await Eventually.Holds(
+            "it is listed",
+            async () => (await Tool.Granary(Cancellation, "streams", $"--endpoints={StoreUrl}")).Output.Contains("invoice/*"),
+            Generous,
+            Cancellation);
+    }
+
     [Fact]
     public async Task A_service_subscribes_to_keys_beside_a_replica()
     {

@@ -40,7 +40,7 @@ public sealed class DependencyTests
         ["Configuration"] = ["Client"],
         ["DataProtection"] = ["Client"],
         ["DistributedLock"] = ["Client"],
-        ["Orleans"] = ["Client"],
+        ["Orleans"] = ["Client", "Streams.Delivery"],
         ["Aspire"] = ["Client"],
         ["Aspire.Hosting"] = [],
     };

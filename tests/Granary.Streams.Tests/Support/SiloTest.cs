@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Text.Json;
 using Granary.Client;
 using Granary.Grains.Hosting;
+using Granary.Orleans.Streams.Implicit;
 using Granary.Streams.Delivery;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
@@ -58,7 +59,7 @@ public abstract class SiloTest(Product? separate = null) : IAsyncLifetime
 
     /// <summary>Returns null until a silo without a replica has started its agent.</summary>
     internal static DeliveryAgent? AgentOf(InProcessSiloHandle silo) =>
-        silo.ServiceProvider.GetService<DeliveryAgent>() ?? silo.ServiceProvider.GetService<RunningAgent>()?.Agent;
+        silo.ServiceProvider.GetService<DeliveryAgent>() ?? silo.ServiceProvider.GetService<RemoteDelivery>()?.Agent;
 
     /// <summary>The subscribers to which a silo delivers.</summary>
     internal static List<string> Delivered(InProcessSiloHandle silo)

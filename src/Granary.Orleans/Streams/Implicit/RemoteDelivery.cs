@@ -1,24 +1,30 @@
 using Granary.Client;
-using Granary.Platform;
+using Granary.Client.Connections;
 using Granary.Streams.Delivery;
 using Granary.Streams.Registry;
 using Granary.Streams.Remote;
+using Granary.Streams.Subscribers;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans;
+using Orleans.Runtime;
 
-namespace Granary.Orleans.Server.KeyStreams;
+namespace Granary.Orleans.Streams.Implicit;
 
 /// <summary>Delivers the changes of a store elsewhere to the application's grains, with a new agent after each reset of it.</summary>
 internal sealed partial class RemoteDelivery(
-    ClientStreamStore store,
-    SubscriptionRegistry registry,
-    ImplicitBindings bindings,
-    RunningAgent running,
-    IServiceProvider services,
-    ILogger<RemoteDelivery> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    ClientStreamStore store, ImplicitBindings bindings, IServiceProvider services, ILogger<RemoteDelivery> logger)
+    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(5));
 
     private readonly CancellationTokenSource _stopping = new();
+    private readonly SubscriptionRegistry _registry = ActivatorUtilities.CreateInstance<SubscriptionRegistry>(services, store);
+    private readonly SubscriptionMetrics _metrics = ActivatorUtilities.CreateInstance<SubscriptionMetrics>(services);
     private Task _delivering = Task.CompletedTask;
+
+    /// <summary>The latest agent; null until the first has started.</summary>
+    public DeliveryAgent? Agent { get; private set; }
 
     public void Participate(ISiloLifecycle lifecycle)
     {
@@ -38,7 +44,7 @@ internal sealed partial class RemoteDelivery(
     private async Task<bool> Prepare(CancellationToken cancellationToken)
     {
         await store.ChooseKeys(cancellationToken);
-        var checkpoints = ActivatorUtilities.CreateInstance<CheckpointStore>(services);
+        var checkpoints = Create<CheckpointStore>(store, Create<ClientSource>(store.Keys));
         foreach (var binding in bindings.All)
         {
             await checkpoints.StartOf(binding, cancellationToken);
@@ -77,7 +83,7 @@ internal sealed partial class RemoteDelivery(
             }
             catch (StoreResetException)
             {
-                beforeReset = running.Agent!.ListSubscriptions();
+                beforeReset = Agent!.ListSubscriptions();
             }
             catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
             {
@@ -93,19 +99,18 @@ internal sealed partial class RemoteDelivery(
         await Prepare(cancellationToken);
         foreach (var chunk in subscriptions.Chunk(PartitionId.Count))
         {
-            await registry.Restore(chunk.Select(static one => one with { Start = 1 }), cancellationToken);
+            await _registry.Restore(chunk.Select(static one => one with { Start = 1 }), cancellationToken);
         }
 
-        await registry.RecordReset(cancellationToken);
+        await _registry.RecordReset(cancellationToken);
     }
 
     private async Task Deliver(CancellationToken cancellationToken)
     {
-        var source = ActivatorUtilities.CreateInstance<ClientSource>(services, store.Keys);
-        using var agent = ActivatorUtilities.CreateInstance<DeliveryAgent>(
-            services,
-            ActivatorUtilities.CreateInstance<CheckpointStore>(services, source),
-            ActivatorUtilities.CreateInstance<DeliveryServices>(services, source));
+        var source = Create<ClientSource>(store.Keys);
+        var delivery = Create<DeliveryServices>(source, _metrics);
+        using var agent = new DeliveryAgent(
+            Create<PartitionOwnership>(store), _registry, Create<CheckpointStore>(store, source), bindings, delivery);
 
         // The agent needs the checkpoints until it has written its last ones.
         using var following = new CancellationTokenSource();
@@ -113,7 +118,7 @@ internal sealed partial class RemoteDelivery(
         {
             await source.FollowCheckpoints(following.Token).WaitAsync(cancellationToken);
             await agent.StartAsync(cancellationToken);
-            running.Agent = agent;
+            Agent = agent;
             await agent.ExecuteTask!;
         }
         finally
@@ -121,4 +126,7 @@ internal sealed partial class RemoteDelivery(
             await following.CancelAsync();
         }
     }
+
+    // The silo's own services of these types may be those of another store.
+    private T Create<T>(params object[] parts) => ActivatorUtilities.CreateInstance<T>(services, parts);
 }

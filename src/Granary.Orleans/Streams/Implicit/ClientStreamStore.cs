@@ -1,35 +1,34 @@
 using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Orleans.Clustering;
-using Granary.Orleans.Server.Relay;
 using Granary.Protos;
-using Granary.Replication;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Runtime;
 
-namespace Granary.Orleans.Server.KeyStreams;
+namespace Granary.Orleans.Streams.Implicit;
 
 /// <summary>Stores the grains' subscriptions through the application's client, which also works without a replica.</summary>
 /// <remarks>
 /// Services that share a store may have the same grain types, so each needs its own keys. The first one keeps the keys that replicas use,
 /// so that it can move between a store of its own and a separate one.
 /// </remarks>
-internal sealed class ClientStreamStore(IGranaryClient client, RelayedSilos relayed, IOptions<ClusterOptions> cluster) : IStreamStore
+internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions> cluster) : IStreamStore
 {
     public bool HasLeader => true;
 
     public ReservedKeys Keys { get; private set; } = ReservedKeys.Default;
 
-    public TimeProvider ProbeClock => CoarseClock.Instance;
+    public virtual TimeProvider ProbeClock => TimeProvider.System;
 
     private string ServiceId => cluster.Value.ServiceId;
 
-    // A silo whose replica does not serve has no changes to deliver. The application's own failure detection handles a silent silo.
-    public Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken) =>
-        Task.FromResult(!relayed.Contains(silo));
+    // The application's own failure detection handles a silent silo.
+    public virtual Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken) =>
+        Task.FromResult(true);
 
     // These txns may be repeated, so the client retries them as it does reads.
     public Task<TxnResponse> Txn(TxnRequest request, CancellationToken cancellationToken) =>

@@ -4,12 +4,7 @@ namespace Granary.Platform;
 /// <param name="time">The clock.</param>
 /// <param name="interval">The length of a period, which starts with its first message.</param>
 /// <param name="messages">The number of messages that pass in a period.</param>
-#if LINKED_SOURCE
-internal
-#else
-public
-#endif
-sealed class MessageThrottle(TimeProvider time, TimeSpan interval, int messages = 1)
+public sealed class MessageThrottle(TimeProvider time, TimeSpan interval, int messages = 1)
 {
     private readonly Lock _gate = new();
     private long _periodStart;
