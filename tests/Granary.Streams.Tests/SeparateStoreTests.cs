@@ -1,3 +1,4 @@
+using Granary.Streams.Reading;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
@@ -60,6 +61,21 @@ public abstract class SeparateStoreTests(Product separate) : SiloTest(separate)
 
         await job.Receives("jobs/1", "jobs/1");
         await ofFirst.Receives("a/1");
+    }
+
+    [Fact]
+    public async Task A_service_keeps_its_own_keys_when_the_default_ones_become_free()
+    {
+        Store.Put([.. "other"u8], ReservedKeys.Default.Service);
+        await Start();
+
+        await Restart(() =>
+        {
+            Store.Delete(ReservedKeys.Default.Service);
+            Store.Put("jobs/1");
+        });
+
+        await ScriptOf("1").Recorder.Receives("jobs/1");
     }
 
     [Fact]

@@ -14,6 +14,9 @@ internal sealed class MembershipKeys(string clusterId)
 
     public KeyRange All => KeyRange.Prefix(_prefix);
 
+    /// <summary>All <see cref="SiloOfMember"/> keys.</summary>
+    public KeyRange Members => KeyRange.Prefix($"{_prefix}members/");
+
     public string Version => $"{_prefix}version";
 
     public string Row(SiloAddress silo) => $"{_prefix}silos/{silo.ToParsableString()}";

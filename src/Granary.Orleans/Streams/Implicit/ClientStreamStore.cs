@@ -44,45 +44,42 @@ internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions>
         }
     }
 
-    /// <summary>Sets <see cref="Keys"/> for an instance without a replica.</summary>
+    /// <summary>Sets <see cref="Keys"/> for an instance without a replica. A service keeps its own keys once it has used them.</summary>
     public async Task ChooseKeys(CancellationToken cancellationToken)
     {
-        var usesDefault = await TryClaimDefaultKeys(cancellationToken) || await HasReplicas(cancellationToken);
-        Keys = usesDefault ? ReservedKeys.Default : new ReservedKeys($"orleans/{Uri.EscapeDataString(ServiceId)}/streams/");
+        var ownRoot = $"orleans/{Uri.EscapeDataString(ServiceId)}/streams/";
+        var members = new MembershipKeys(cluster.Value.ClusterId).Members;
+
+        // The replicas of an earlier release use the default keys without a claim.
+        var usesDefault = await HasKeys(members, cancellationToken)
+            || (!await HasKeys(KeyRange.Prefix(ownRoot), cancellationToken) && await TryClaimDefaultKeys(cancellationToken));
+        Keys = usesDefault ? ReservedKeys.Default : new ReservedKeys(ownRoot);
     }
 
-    private async Task<bool> TryClaimDefaultKeys(CancellationToken cancellationToken)
+    // The instance's user may be limited to some keys.
+    private static async Task<bool> IfPermitted(Func<Task<bool>> check)
+    {
+        try
+        {
+            return await check();
+        }
+        catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
+        {
+            return false;
+        }
+    }
+
+    private Task<bool> HasKeys(KeyRange keys, CancellationToken cancellationToken) =>
+        IfPermitted(async () => (await client.RangeAsync(keys, new RangeOptions { CountOnly = true }, cancellationToken)).Count > 0);
+
+    private Task<bool> TryClaimDefaultKeys(CancellationToken cancellationToken) => IfPermitted(async () =>
     {
         var key = ReservedKeys.Default.Service;
-        try
+        if (await client.GetAsync(key, cancellationToken) is null)
         {
-            if (await client.GetAsync(key, cancellationToken) is null)
-            {
-                await client.Txn().If(When.ModRevision(key) == 0).Then(Op.Put(key, ServiceId)).CommitAsync(cancellationToken);
-            }
+            await client.Txn().If(When.ModRevision(key) == 0).Then(Op.Put(key, ServiceId)).CommitAsync(cancellationToken);
+        }
 
-            return (await client.GetAsync(key, cancellationToken))?.Value.ToString() == ServiceId;
-        }
-        catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
-        {
-            // The instance's user is limited to its own keys.
-            return false;
-        }
-    }
-
-    // The replicas of an earlier release use the default keys without a claim.
-    private async Task<bool> HasReplicas(CancellationToken cancellationToken)
-    {
-        var keys = new MembershipKeys(cluster.Value.ClusterId);
-        try
-        {
-            var listed = await client.RangeAsync(keys.All, new RangeOptions { KeysOnly = true }, cancellationToken);
-            return listed.KeyValues.Any(keyValue => keys.MemberOf(keyValue.Key) is not null);
-        }
-        catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
-        {
-            // The application has another membership table.
-            return false;
-        }
-    }
+        return (await client.GetAsync(key, cancellationToken))?.Value.ToString() == ServiceId;
+    });
 }
