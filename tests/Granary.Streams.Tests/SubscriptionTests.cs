@@ -223,6 +223,7 @@ public abstract class SubscriptionTests(Product? separate) : SiloTest(separate)
         }
     }
 
+    [Trait(Tier.Name, Tier.Native)]
     public sealed class OnGranary() : SubscriptionTests(Product.Granary);
 
     [Trait(Tier.Name, Tier.Full)]
