@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using Granary.Orleans.Batching;
 using Orleans.Runtime;
@@ -17,6 +18,8 @@ internal sealed class QueueWriter(QueueServices services, int queue)
     // An entry is delivered again as a whole after a crash.
     private const int MaxEntryBytes = 64 << 10;
 
+    private const int MaxFullStreams = 10_000;
+
     // A refused handler is repeated, and publishes its earlier items again, so it first waits for room. The wait is short, because the
     // handler's grain may be needed to make that room.
     private static readonly TimeSpan HandlerWait = TimeSpan.FromSeconds(5);
@@ -26,6 +29,10 @@ internal sealed class QueueWriter(QueueServices services, int queue)
 
     // Has a stream while it is being written.
     private readonly Dictionary<StreamId, Queue<Pending>> _waiting = [];
+
+    // The streams for which a handler has waited in vain. No other waits for them until they take a write again, because a grain whose
+    // every delivery waited would let its other deliveries time out.
+    private readonly ConcurrentDictionary<StreamId, bool> _full = new();
 
     /// <summary>Completes when the message is stored.</summary>
     public async Task Add(StreamId stream, StoredMessage message)
@@ -85,7 +92,7 @@ internal sealed class QueueWriter(QueueServices services, int queue)
         var depth = first.Message.Depth;
         while (await services.Limits.TryAdmit(queue, stream, charge, depth) is { } refusal)
         {
-            if (depth == 0 || Stopwatch.GetElapsedTime(first.AddedAt) >= HandlerWait)
+            if (depth == 0 || !MayWait(stream, first))
             {
                 services.Metrics.CountRejection(services.Name);
                 throw refusal;
@@ -93,6 +100,27 @@ internal sealed class QueueWriter(QueueServices services, int queue)
 
             await Task.Delay(PollInterval);
         }
+
+        if (depth > 0)
+        {
+            _full.TryRemove(stream, out _);
+        }
+    }
+
+    private bool MayWait(StreamId stream, Pending first)
+    {
+        if (Stopwatch.GetElapsedTime(first.AddedAt) < HandlerWait)
+        {
+            return !_full.ContainsKey(stream);
+        }
+
+        if (_full.Count >= MaxFullStreams)
+        {
+            _full.Clear();
+        }
+
+        _full[stream] = true;
+        return false;
     }
 
     // The messages of an entry have one depth, because the limit depends on it.

@@ -170,11 +170,17 @@ public sealed class AgentAssumptionTests(BothServers servers)
     }
 
     [Fact]
-    public async Task A_client_that_is_not_available_at_first_keeps_its_subscription()
+    public async Task A_client_that_is_briefly_not_available_keeps_its_subscription_also_after_other_failures()
     {
         var attempts = 0;
-        await using var cluster = await QueueCluster.Start(servers, silo: silo => silo.AddOutgoingGrainCallFilter(
-            call => call.MethodName == "DeliverBatch" && ++attempts == 1 ? throw QueueCluster.ObserverIsGone() : call.Invoke()));
+        await using var cluster = await QueueCluster.Start(servers, silo: silo => silo
+            .Configure<SiloMessagingOptions>(static messaging => messaging.ClientDropTimeout = TimeSpan.FromMilliseconds(500))
+            .AddOutgoingGrainCallFilter(call => (call.MethodName == "DeliverBatch" ? ++attempts : 0) switch
+            {
+                1 => throw new FormatException(),
+                2 => throw QueueCluster.ObserverIsGone(),
+                _ => call.Invoke(),
+            }));
         var stream = cluster.Stream<int>("a", "explicit", await cluster.AddClient());
         await stream.SubscribeAsync((int item, StreamSequenceToken? _) => cluster.Receive("client", item));
 

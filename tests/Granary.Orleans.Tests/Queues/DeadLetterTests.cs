@@ -112,6 +112,40 @@ public sealed class DeadLetterTests(BothServers servers)
     }
 
     [Fact]
+    public async Task A_letter_for_a_subscription_that_is_not_resumed_returns_even_if_the_grain_has_subscribed_anew()
+    {
+        await using var cluster = await QueueCluster.Start(servers, RetryBriefly);
+        var stream = cluster.Stream<int>("a", "explicit");
+        var grain = cluster.Grain<IForgetfulGrain>("reader");
+        await grain.Subscribe(stream.StreamId);
+        await grain.Deactivate();
+        await stream.OnNextAsync(0);
+        await cluster.AwaitEntries(0);
+        await grain.Subscribe(stream.StreamId);
+
+        await cluster.Letters.RedeliverAsync(Assert.Single(await cluster.ListLetters()).Id, Cancellation);
+
+        await cluster.AwaitEntries(0);
+        Assert.Equal([0], Assert.Single(await cluster.ListLetters()).GetItems<int>());
+    }
+
+    [Fact]
+    public async Task An_item_whose_request_context_cannot_be_read_becomes_a_letter()
+    {
+        await using var cluster = await QueueCluster.Start(servers, RetryBriefly);
+        var serializer = cluster.Services.GetRequiredService<Serializer>();
+        var message = new StoredMessage(1, serializer.SerializeToArray<object[]>([7]), Context: [0x21]);
+        var entry = serializer.SerializeToArray(new StoredEntry(cluster.Stream<int>("a").StreamId, [message]));
+        await cluster.Store.PutAsync($"{cluster.Prefix}0/{Guid.NewGuid():N}-{entry.Length}", entry, cancellationToken: Cancellation);
+
+        await cluster.Stream<int>("a").OnNextAsync(8);
+
+        await cluster.AwaitEntries(0);
+        Assert.Equal([7], Assert.Single(await cluster.ListLetters()).GetItems<int>());
+        Assert.Equal([8], cluster.ReceivedBy("a"));
+    }
+
+    [Fact]
     [Trait(Tier.Name, Tier.Native)]
     public async Task An_outage_of_the_store_makes_no_dead_letter_even_if_the_handler_hides_its_cause()
     {

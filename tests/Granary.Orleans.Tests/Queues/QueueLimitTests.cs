@@ -79,7 +79,31 @@ public sealed class QueueLimitTests(BothServers servers)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task A_handler_waits_only_once_for_a_stream_that_stays_full()
+    {
+        await using var cluster = await QueueCluster.Start(servers, static queues => queues.MaxBacklogBytes = Limit);
+        using var blocked = cluster.Block("full");
+        var forward = cluster.OnItem;
+        cluster.OnItem = (reader, item) => reader == "forwarder" ? Overfill() : forward(reader, item);
+
+        await cluster.Stream<int>("forwarder").OnNextAsync(0);
+
+        await cluster.AwaitItem("forwarder", 0);
+
+        // With a wait for each, the grain would be busy for minutes, and its other deliveries would time out.
+        async Task Overfill()
+        {
+            await PublishUntilRefused(item => cluster.Stream<int>("full").OnNextAsync(item));
+            for (var i = 0; i < 50; i++)
+            {
+                await Assert.ThrowsAsync<GranaryException>(() => cluster.Stream<int>("full").OnNextAsync(i));
+            }
+        }
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_cycle_that_multiplies_its_items_waits_at_a_bound_and_makes_no_dead_letter()
     {
         await using var cluster = await QueueCluster.Start(servers, static queues =>

@@ -32,9 +32,10 @@ public sealed class SavedTokenTests(BothServers servers)
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_failure_in_the_middle_of_a_message_repeats_only_the_rest(bool isRestarted)
+    [InlineData("nothing")]
+    [InlineData("the agent")]
+    [InlineData("the silo")]
+    public async Task A_failure_in_the_middle_of_a_message_repeats_only_the_rest(string restarted)
     {
         await using var cluster = await QueueCluster.Start(servers);
         var failures = 0;
@@ -42,7 +43,11 @@ public sealed class SavedTokenTests(BothServers servers)
         await cluster.Stream<int>("a", Saving).OnNextBatchAsync([0, 1, 2, 3]);
         await cluster.Await("it has failed twice", () => failures >= 2);
 
-        if (isRestarted)
+        if (restarted == "the agent")
+        {
+            await cluster.RestartAgents();
+        }
+        else if (restarted == "the silo")
         {
             await cluster.Stop(cluster.Hosts[0]);
             await cluster.AddSilo();

@@ -15,8 +15,8 @@ internal sealed class BacklogCursor(StreamBacklog backlog, long start) : IQueueC
 
     public StreamBacklog Backlog => backlog;
 
-    /// <summary>The first message that was meant for the subscriber.</summary>
-    public long Start { get; } = start;
+    /// <summary>The subscriber's handler has had every message from this one up to <see cref="Position"/>.</summary>
+    public long HandledFrom { get; private set; } = start;
 
     /// <summary>The first message that the subscriber has not taken.</summary>
     public long Position { get; private set; } = start;
@@ -67,6 +67,7 @@ internal sealed class BacklogCursor(StreamBacklog backlog, long start) : IQueueC
         if (_current is not null)
         {
             Position = Subscription is { } subscription ? backlog.Advance(subscription, Position + 1) : Position + 1;
+            HandledFrom = _current.Delivery!.IsHandled ? HandledFrom : Position;
             backlog.Settle();
         }
 

@@ -34,7 +34,7 @@ internal sealed partial class FailurePolicy(QueueServices services, Func<bool> k
 
         // A grain that subscribes anew at each activation has the item already.
         var isNotResumed = SubscriberFailure.IsNotResumed(failure);
-        if (isNotResumed && (services.Options.DropItemsIfNotResumed || cursor.Backlog.HasTakenOtherwise(delivery)))
+        if (isNotResumed && (services.Options.DropItemsIfNotResumed || cursor.Backlog.IsHandledOtherwise(delivery)))
         {
             return;
         }
@@ -42,8 +42,7 @@ internal sealed partial class FailurePolicy(QueueServices services, Func<bool> k
         // For this exception, the agent drops the subscription with its items. A client gets time to reconnect, as after a restart.
         if (failure is ClientNotAvailableException && cursor.Subscriber.IsClient())
         {
-            delivery.RecordFailure(counts: false);
-            throw delivery.TimeSinceFirstFailure >= _clientDropTimeout ? failure : SubscriberFailure.Wrap(failure, handledItems: 0);
+            throw delivery.RecordAbsence() >= _clientDropTimeout ? failure : SubscriberFailure.Wrap(failure, handledItems: 0);
         }
 
         var counts = !await services.Probe.MayHaveCaused(failure);

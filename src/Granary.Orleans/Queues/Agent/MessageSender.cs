@@ -8,7 +8,7 @@ namespace Granary.Orleans.Queues.Agent;
 /// <summary>Makes the agent's calls to subscribers, and records their outcomes. It runs in the agent's turns.</summary>
 /// <remarks>
 /// It completes the handshake itself, and never shows the agent a subscriber's token. The agent would compare that with the messages'
-/// tokens, and so skip items that are new after a restore of the store, or after a move from another provider.
+/// tokens, and so skip all items below the token of a replaced store or of another provider.
 /// </remarks>
 /// <param name="services">The provider's services.</param>
 /// <param name="failures">Decides what follows from a failed attempt.</param>
@@ -30,7 +30,8 @@ internal sealed class MessageSender(QueueServices services, FailurePolicy failur
         try
         {
             var isForAnother = delivery.Message.Addressee is { } addressee && addressee != subscription;
-            delivery.IsDone = isForAnother || backlog.HasTaken(subscription, delivery.Position) || await TryDeliver(delivery, call);
+            delivery.IsHandled = !isForAnother && (backlog.HasTaken(subscription, delivery.Position) || await TryDeliver(delivery, call));
+            delivery.IsDone = isForAnother || delivery.IsHandled;
         }
         catch (Exception exception) when (!stopped.IsCancellationRequested)
         {
@@ -66,6 +67,10 @@ internal sealed class MessageSender(QueueServices services, FailurePolicy failur
     private async Task<bool> TryDeliver(Delivery delivery, IOutgoingGrainCallContext call)
     {
         failures.ThrowIfClassIsStillMissing(delivery.Cursor);
+        if (delivery.ContextFailure is { } unreadable)
+        {
+            throw new OrleansException($"The queue's silo cannot read the RequestContext of the item: {unreadable.Message}", unreadable);
+        }
 
         // A subscriber on this silo gets this very object, and an earlier attempt may still be reading its own.
         SubscriberCalls.SetMessage(call, SubscriberCalls.MessageOf(call)!.With(delivery.Message.Stored));

@@ -20,7 +20,7 @@ internal sealed partial class ProducerRegistrations(QueueServices services, Grai
     private readonly HashSet<StreamId> _waiting = [];
     private readonly Dictionary<StreamId, Task> _running = [];
     private Task _unregistering = Task.CompletedTask;
-    private bool _isStopping;
+    private bool _isStopped;
 
     public void Unregister(StreamId stream)
     {
@@ -44,10 +44,13 @@ internal sealed partial class ProducerRegistrations(QueueServices services, Grai
         await call.Invoke();
     }
 
-    public Task Finish(TimeSpan timeout)
+    /// <summary>No call outlasts this, because the agent keeps its ID if the queue returns to its silo.</summary>
+    public async Task Finish(TimeSpan timeout)
     {
-        _isStopping = true;
-        return _unregistering.WaitAsync(timeout);
+        await _unregistering.WaitAsync(timeout)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        _isStopped = true;
+        await _unregistering;
     }
 
     [LoggerMessage(10, LogLevel.Warning, "Cannot remove the idle stream {Stream} from the PubSubStore; retrying: {Reason}")]
@@ -57,7 +60,7 @@ internal sealed partial class ProducerRegistrations(QueueServices services, Grai
     {
         // The agent drops all idle streams in one turn.
         await Task.Yield();
-        while (_waiting.Count > 0)
+        while (_waiting.Count > 0 && !_isStopped)
         {
             var calls = _waiting.Take(MaxConcurrentCalls).ToList().ToDictionary(static stream => stream, TryUnregister);
             foreach (var (stream, call) in calls)
@@ -67,15 +70,7 @@ internal sealed partial class ProducerRegistrations(QueueServices services, Grai
 
             var results = await Task.WhenAll(calls.Values);
             _running.Clear();
-            if (results.Contains(false))
-            {
-                if (_isStopping)
-                {
-                    return;
-                }
-
-                await Task.Delay(RetryInterval);
-            }
+            await Task.Delay(results.Contains(false) ? RetryInterval : TimeSpan.Zero);
         }
     }
 

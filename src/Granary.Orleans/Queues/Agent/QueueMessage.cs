@@ -70,14 +70,24 @@ internal sealed class QueueMessage : IBatchContainer, IOnDeserialized
         _reading = Stored.Count;
     }
 
+    // The agent calls this before the call filters, which must see the failure to make a dead letter.
     public bool ImportRequestContext()
     {
-        if (Stored.Context is { } context)
+        if (Stored.Context is not { } context)
         {
-            RequestContextExtensions.Import(_serializer.Deserialize<Dictionary<string, object>>(context));
+            return false;
         }
 
-        return Stored.Context is not null;
+        try
+        {
+            RequestContextExtensions.Import(_serializer.Deserialize<Dictionary<string, object>>(context));
+            return true;
+        }
+        catch (Exception exception) when (_delivery is not null && exception is not OutOfMemoryException)
+        {
+            _delivery.ContextFailure = exception;
+            return false;
+        }
     }
 
     void IOnDeserialized.OnDeserialized(DeserializationContext context) =>

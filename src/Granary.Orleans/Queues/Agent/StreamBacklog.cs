@@ -57,9 +57,9 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
 
     public bool HasTaken(Guid subscription, long position) => _progress.GetValueOrDefault(subscription) > position;
 
-    /// <summary>Whether the grain of a delivery has taken its message through another of its subscriptions.</summary>
-    public bool HasTakenOtherwise(Delivery delivery) => _cursors.Exists(other =>
-        other.Subscriber == delivery.Cursor.Subscriber && other.Start <= delivery.Position && other.Position > delivery.Position);
+    /// <summary>Whether the grain of a delivery has handled its message through another of its subscriptions.</summary>
+    public bool IsHandledOtherwise(Delivery delivery) => delivery.Message.Addressee is null && _cursors.Exists(other =>
+        other.Subscriber == delivery.Cursor.Subscriber && other.HandledFrom <= delivery.Position && other.Position > delivery.Position);
 
     /// <summary>Records that a subscription needs no message before a position. Returns the first one that it needs.</summary>
     public long Advance(Guid subscription, long position)
@@ -78,7 +78,7 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
     /// <summary>Finds the message that has the item with this token.</summary>
     /// <remarks>
     /// A token counts only if its item is in the backlog. Entries are deleted in order, so an earlier token skips nothing anyway, and one
-    /// from another provider, stream or store must not.
+    /// from another provider or store must not. Only a revision that a restored store has given to this very stream again is mistaken.
     /// </remarks>
     public long? PositionOf(long revision, int index)
     {

@@ -1,19 +1,28 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using Orleans;
 using Orleans.Runtime;
 using Orleans.Storage;
+using Orleans.Streams;
 
 namespace Granary.Orleans.Queues.Agent;
 
 /// <summary>Runs around a subscriber's handler, in its silo or client. It traces the handler, and reports what Orleans would not.</summary>
 internal sealed class SubscriberCallFilter : IIncomingGrainCallFilter
 {
+    // By activation and subscription, the last message that failed after some of its items. Orleans records only whole messages, and the
+    // queue's silo forgets how far this one has come if the queue moves or the response is lost.
+    private readonly ConditionalWeakTable<IGrainContext, ConcurrentDictionary<Guid, PartialMessage>> _partial = [];
+
     public Task Invoke(IIncomingGrainCallContext context) =>
         SubscriberCalls.MessageOf(context) is { } message ? Deliver(context, message) : context.Invoke();
 
-    private static async Task Deliver(IIncomingGrainCallContext call, QueueMessage message)
+    private async Task Deliver(IIncomingGrainCallContext call, QueueMessage sent)
     {
+        var subscription = SubscriberCalls.SubscriptionOf(call);
+        var message = SkipHandledItems(call, subscription, sent);
         var provider = SubscriberCalls.ProviderOf(call);
-        using var span = QueueSpans.StartProcess(provider, message.StreamId, message.Stored, SubscriberCalls.SubscriptionOf(call));
+        using var span = QueueSpans.StartProcess(provider, message.StreamId, message.Stored, subscription);
         try
         {
             await call.Invoke();
@@ -21,11 +30,15 @@ internal sealed class SubscriberCallFilter : IIncomingGrainCallFilter
         catch (Exception exception)
         {
             QueueSpans.Fail(span, exception);
+            var hasAdvanced = message.HandledItems > sent.Stored.HandledItems;
+            if (hasAdvanced)
+            {
+                _partial.GetOrCreateValue(call.TargetContext)[subscription] = new(message.SequenceToken, message.HandledItems);
+            }
 
             // Orleans deactivates a grain whose call ends with an InconsistentStateException. The agent would take the subscriber
             // itself for the client that is not available, and drop the subscription.
-            var hasAdvanced = message.HandledItems > message.Stored.HandledItems && exception is not InconsistentStateException;
-            if (hasAdvanced || exception is ClientNotAvailableException)
+            if ((hasAdvanced && exception is not InconsistentStateException) || exception is ClientNotAvailableException)
             {
                 throw SubscriberFailure.Wrap(exception, message.HandledItems);
             }
@@ -41,4 +54,22 @@ internal sealed class SubscriberCallFilter : IIncomingGrainCallFilter
             throw failure;
         }
     }
+
+    private QueueMessage SkipHandledItems(IIncomingGrainCallContext call, Guid subscription, QueueMessage message)
+    {
+        if (message.Stored.Count == 1
+            || !_partial.TryGetValue(call.TargetContext, out var ofActivation)
+            || !ofActivation.TryGetValue(subscription, out var partial)
+            || !partial.Token.Equals(message.SequenceToken)
+            || partial.HandledItems <= message.Stored.HandledItems)
+        {
+            return message;
+        }
+
+        var rest = message.With(message.Stored with { HandledItems = partial.HandledItems });
+        SubscriberCalls.SetMessage(call, rest);
+        return rest;
+    }
+
+    private sealed record PartialMessage(StreamSequenceToken Token, int HandledItems);
 }
