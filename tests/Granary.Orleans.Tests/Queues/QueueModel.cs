@@ -178,6 +178,16 @@ internal sealed class QueueModel
         await _cluster.AwaitCheckpoints(0);
     }
 
+    /// <summary>For a failed run: the items that have not arrived, and what the store has.</summary>
+    public async Task<string> Describe()
+    {
+        var missing = _expected.Select(reader => (reader.Key, Items: reader.Value.Except(_cluster.ReceivedBy(reader.Key)).ToList()))
+            .Where(static reader => reader.Items.Count > 0)
+            .Select(static reader => $"{reader.Key} lacks {string.Join(' ', reader.Items)}");
+        var letters = (await _cluster.ListLetters()).Select(static letter => $"{letter.StreamId}: {letter.Error?.Split('\n')[0]}");
+        return string.Join('\n', [.. missing, .. letters.Distinct(), $"{await _cluster.CountEntries()} entries"]);
+    }
+
     private int NextNumber() => Interlocked.Increment(ref _lastNumber);
 
     private ConcurrentQueue<int> ExpectedOf(string reader) => _expected.GetOrAdd(reader, static _ => new());

@@ -28,11 +28,26 @@ public sealed class QueueModelTests
         ];
         if (hasOutages)
         {
-            troubles.Add(() => model.Interrupt(server));
+            troubles.Add(InterruptStore);
         }
 
-        // Each round has every trouble, in another order.
-        var steps = troubles.ToArray();
+        try
+        {
+            await RunRounds([.. troubles], random, rounds);
+            await model.Verify();
+        }
+        catch (TimeoutException)
+        {
+            TestContext.Current.TestOutputHelper?.WriteLine(await model.Describe());
+            throw;
+        }
+
+        Task InterruptStore() => model.Interrupt(server);
+    }
+
+    // Each round has every trouble, in another order.
+    private static async Task RunRounds(Func<Task>[] steps, Random random, int rounds)
+    {
         for (var round = 0; round < rounds; round++)
         {
             random.Shuffle(steps);
@@ -42,7 +57,5 @@ public sealed class QueueModelTests
                 await step();
             }
         }
-
-        await model.Verify();
     }
 }
