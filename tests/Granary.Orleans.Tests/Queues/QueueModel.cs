@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Runtime;
 using Orleans.Streams;
 
 namespace Granary.Orleans.Tests.Queues;
@@ -27,6 +29,7 @@ internal sealed class QueueModel
     // By subscriber, the acknowledged items that it must get, in their order.
     private readonly ConcurrentDictionary<string, ConcurrentQueue<int>> _expected = new();
     private readonly ConcurrentDictionary<string, Func<int, Task>> _handlers = new();
+    private IGrainContextAccessor? _turns;
     private int _lastNumber;
     private volatile bool _isRepaired;
 
@@ -132,6 +135,7 @@ internal sealed class QueueModel
         {
             await _cluster.AddSilo(static silo => silo.Configure<SiloMessagingOptions>(
                 static messaging => messaging.ClientDropTimeout = TimeSpan.FromSeconds(2)));
+            _turns ??= _cluster.Services.GetRequiredService<IGrainContextAccessor>();
         }
     }
 
@@ -139,7 +143,7 @@ internal sealed class QueueModel
     {
         await Burst();
 
-        // The handlers publish through the oldest silo, so another one must remain.
+        // The Orleans clients and the outside producers need a running silo.
         await AddSilo();
         await _cluster.Stop(_cluster.Hosts[_random.Next(_cluster.Hosts.Count)]);
         await AddSilo();
@@ -194,10 +198,12 @@ internal sealed class QueueModel
 
     private void Forward(string reader, int pauseMilliseconds, params string[] next) => _handlers[reader] = async item =>
     {
+        // A grain keeps its streams, so they must be those of its own silo.
+        var streams = _turns!.GrainContext.ActivationServices.GetRequiredKeyedService<IStreamProvider>(GranaryQueueStreams.ProviderName);
         await Task.Delay(pauseMilliseconds);
         foreach (var key in next)
         {
-            await _cluster.Stream<int>(key).OnNextAsync(item);
+            await streams.GetStream<int>(QueueCluster.Implicit, key).OnNextAsync(item);
         }
     };
 
