@@ -94,7 +94,16 @@ internal sealed class SavingReaderGrain(QueueCluster cluster) : Grain<SavedItems
     {
         await cluster.Receive(this.GetPrimaryKeyString(), item);
         State.Items = [.. State.Items, item];
-        await SaveToken(token!);
+        try
+        {
+            await SaveToken(token!);
+        }
+        catch
+        {
+            // The change is in memory, and perhaps in the store.
+            DeactivateOnIdle();
+            throw;
+        }
     }
 }
 
