@@ -125,12 +125,12 @@ internal sealed class QueueCluster(string address) : IAsyncDisposable
         return sum;
     }
 
-    public async Task<int> CountEntries() => (await KeysOfQueues()).Count(static key => !IsCheckpoint(key));
+    public async Task<List<KeyValue>> ListEntries() => [.. (await ListQueues()).Where(static stored => !IsCheckpoint(stored))];
 
-    public async Task<List<Bytes>> ListCheckpoints() => [.. (await KeysOfQueues()).Where(IsCheckpoint)];
+    public async Task<int> CountEntries() => (await ListEntries()).Count;
 
     public Task AwaitCheckpoints(int count) =>
-        Eventually.Holds($"{count} checkpoints exist", async () => (await ListCheckpoints()).Count == count, Generous, Cancellation);
+        Eventually.Holds($"{count} checkpoints", async () => (await ListQueues()).Count(IsCheckpoint) == count, Generous, Cancellation);
 
     public Task AwaitEntries(int count) =>
         Eventually.Holds($"{count} entries remain", async () => await CountEntries() == count, Generous, Cancellation);
@@ -180,13 +180,10 @@ internal sealed class QueueCluster(string address) : IAsyncDisposable
         await Store.DisposeAsync();
     }
 
-    private static bool IsCheckpoint(Bytes key) => key.ToString().Contains(".checkpoints/", StringComparison.Ordinal);
+    private static bool IsCheckpoint(KeyValue stored) => stored.Key.ToString().Contains(".checkpoints/", StringComparison.Ordinal);
 
-    private async Task<IEnumerable<Bytes>> KeysOfQueues()
-    {
-        var listed = await Store.RangeAsync(KeyRange.Between($"{Prefix}0", $"{Prefix}:"), new RangeOptions { KeysOnly = true });
-        return listed.KeyValues.Select(static stored => stored.Key);
-    }
+    private async Task<IReadOnlyList<KeyValue>> ListQueues() =>
+        (await Store.RangeAsync(KeyRange.Between($"{Prefix}0", $"{Prefix}:"))).KeyValues;
 
     private async Task<IHost> Start(Action<HostApplicationBuilder> configure)
     {

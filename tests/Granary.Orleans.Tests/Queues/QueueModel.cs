@@ -1,9 +1,11 @@
 using System.Collections.Concurrent;
+using Granary.Orleans.Queues;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Runtime;
+using Orleans.Serialization;
 using Orleans.Streams;
 
 namespace Granary.Orleans.Tests.Queues;
@@ -19,7 +21,9 @@ internal sealed class QueueModel
     private const int MaxSilos = 3;
     private const string Failing = "failing";
     private const string Forgetful = "forgetful";
+    private const string Watched = "watched";
 
+    private static readonly string[] Healthy = [.. Enumerable.Range(0, 6).Select(static number => $"healthy-{number}")];
     private static readonly TimeSpan RetryTime = TimeSpan.FromSeconds(8);
     private static readonly TimeSpan DrainTime = 4 * Generous;
 
@@ -29,6 +33,7 @@ internal sealed class QueueModel
     // By subscriber, the acknowledged items that it must get, in their order.
     private readonly ConcurrentDictionary<string, ConcurrentQueue<int>> _expected = new();
     private readonly ConcurrentDictionary<string, Func<int, Task>> _handlers = new();
+    private readonly HashSet<Guid> _vanished = [];
     private IGrainContextAccessor? _turns;
     private int _lastNumber;
     private volatile bool _isRepaired;
@@ -113,9 +118,10 @@ internal sealed class QueueModel
     public async Task LoseClient()
     {
         await AwaitChains();
-        var name = $"watched-{NextNumber()}";
+        var name = $"{Watched}-{NextNumber()}";
         var client = await _cluster.AddClient();
-        await _cluster.Stream<int>(name, host: client).SubscribeAsync(static (int _, StreamSequenceToken? _) => Task.CompletedTask);
+        var stream = _cluster.Stream<int>(name, host: client);
+        _vanished.Add((await stream.SubscribeAsync(static (int _, StreamSequenceToken? _) => Task.CompletedTask)).HandleId);
         await _cluster.Stop(client);
         Assert.True(await TryPublish(name, QueueCluster.Implicit));
         await CheckHealthyStreams();
@@ -162,7 +168,10 @@ internal sealed class QueueModel
     {
         _isRepaired = true;
         await Eventually.Holds("the queues drain", async () => await _cluster.CountEntries() == 0, DrainTime, Cancellation);
-        var letters = (await _cluster.ListLetters()).ToLookup(static letter => letter.StreamId.GetKeyAsString());
+
+        // While Orleans has a stale route to a vanished client, it reports another exception than ClientNotAvailableException.
+        var letters = (await _cluster.ListLetters()).Where(letter => !_vanished.Contains(letter.SubscriptionId))
+            .ToLookup(static letter => letter.StreamId.GetKeyAsString());
         Assert.All(letters, static ofStream => Assert.Matches($"^({Failing}|{Forgetful})", ofStream.Key));
         foreach (var (reader, expected) in _expected)
         {
@@ -227,28 +236,27 @@ internal sealed class QueueModel
     // Handlers come before outside producers, so a healthy stream is certain to have room only after the chains have drained.
     private async Task AwaitChains()
     {
-        var stuck = _expected.Keys.Where(static key => key == Failing || key.StartsWith(Forgetful, StringComparison.Ordinal)).ToList();
-        var healthy = _expected.Where(reader => !stuck.Contains(reader.Key)).ToList();
-        await Eventually.Holds("the chains drain", HaveAll, DrainTime, Cancellation);
+        await Eventually.Holds("the chains drain", HasOnlyTroubledStreams, DrainTime, Cancellation);
 
-        // A refusal is repeated for a moment after the deletions.
-        await Eventually.Holds("the queues have room", CheckRoom, Generous, Cancellation);
+        // A producer repeats a refusal until it has measured the queue again.
+        await Eventually.Holds("the queues have room", TryPublishToHealthyStreams, Generous, Cancellation);
+        await Eventually.Holds("those items leave too", HasOnlyTroubledStreams, DrainTime, Cancellation);
+    }
 
-        Task<bool> HaveAll() => Task.FromResult(healthy.All(reader => !reader.Value.Except(_cluster.ReceivedBy(reader.Key)).Any()));
-
-        async Task<bool> CheckRoom()
-        {
-            var stuckItems = stuck.Sum(reader => ExpectedOf(reader).Count);
-            return await _cluster.CountEntries() <= stuckItems + 4 && await TryPublishToHealthyStreams();
-        }
+    private async Task<bool> HasOnlyTroubledStreams()
+    {
+        var serializer = _cluster.Services.GetRequiredService<Serializer>();
+        var entries = await _cluster.ListEntries();
+        return entries.Select(entry => serializer.Deserialize<StoredEntry>(entry.Value.Span)!.Stream.GetKeyAsString())
+            .All(static key => key.Split('-')[0] is Failing or Forgetful or Watched);
     }
 
     private async Task<bool> TryPublishToHealthyStreams()
     {
         var isAccepted = true;
-        for (var i = 0; i < 4; i++)
+        foreach (var key in Healthy)
         {
-            isAccepted &= await TryPublish($"healthy-{NextNumber()}", QueueCluster.Implicit);
+            isAccepted &= await TryPublish(key, QueueCluster.Implicit);
         }
 
         return isAccepted;
@@ -258,9 +266,8 @@ internal sealed class QueueModel
     private async Task CheckHealthyStreams()
     {
         Assert.True(await TryPublishToHealthyStreams(), "A healthy stream was refused.");
-        var healthy = _expected.Keys.Where(static key => key.StartsWith("healthy", StringComparison.Ordinal)).ToList();
         await Eventually.Holds("healthy streams flow", Flow, TimeSpan.FromSeconds(20), Cancellation);
 
-        Task<bool> Flow() => Task.FromResult(healthy.TrueForAll(reader => !_cluster.ReceivedBy(reader).IsEmpty));
+        Task<bool> Flow() => Task.FromResult(Healthy.All(reader => _cluster.ReceivedBy(reader).Contains(ExpectedOf(reader).Last())));
     }
 }
