@@ -14,6 +14,10 @@ public abstract class SubscriptionTests(Product? separate) : SiloTest(separate)
 {
     public static TheoryData<bool> GrainAndClient => [true, false];
 
+    // An application serves only its own services.
+    private IClusterClient Client =>
+        Store is RemoteStore ? Cluster.Silos[0].ServiceProvider.GetRequiredService<IClusterClient>() : Cluster.Client;
+
     [Theory]
     [MemberData(nameof(GrainAndClient))]
     public async Task A_stream_has_only_its_own_events_from_the_subscription_on(bool isGrain)
@@ -166,7 +170,7 @@ public abstract class SubscriptionTests(Product? separate) : SiloTest(separate)
 
     private Task As(bool isGrain, Func<IStreamProvider, Task> action) => isGrain
         ? In("g", grain => action(grain.GetStreamProvider(CommitStream.ProviderName)))
-        : action(Cluster.Client.GetStreamProvider(CommitStream.ProviderName));
+        : action(Client.GetStreamProvider(CommitStream.ProviderName));
 
     public sealed class OnReplicas() : SubscriptionTests(separate: null)
     {

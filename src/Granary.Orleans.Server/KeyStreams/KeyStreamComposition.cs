@@ -26,6 +26,7 @@ internal static class KeyStreamComposition
             CommitStream.ProviderName, static (provider, _) => provider.GetRequiredService<KeyStreamProvider>());
 
         // The subscriptions of services use the client even beside a replica, because it outlasts a restart of the server.
+        services.AddSingleton<StreamReaders, LocalStreamReaders>();
         services.AddSingleton<IChangeSource>(static provider =>
             ActivatorUtilities.CreateInstance<ClientSource>(provider, provider.GetRequiredService<IStreamStore>().Keys));
 

@@ -23,6 +23,8 @@ public static class GranaryStreamsClientExtensions
         return client;
     }
 
-    internal static IServiceCollection AddClientSubscriber(this IServiceCollection services) =>
-        services.AddSingleton<ClientSubscriber>().AddHostedService(static provider => provider.GetRequiredService<ClientSubscriber>());
+    internal static IServiceCollection AddClientSubscriber(this IServiceCollection services) => services
+        .AddSingleton<StreamReaders>()
+        .AddSingleton<ClientSubscriber>()
+        .AddHostedService(static provider => provider.GetRequiredService<ClientSubscriber>());
 }

@@ -5,7 +5,7 @@ using Orleans.Runtime;
 namespace Granary.Streams.Subscribers;
 
 /// <summary>The subscriptions of an Orleans client, or of a silo's code outside grains. They are not stored, and end with it.</summary>
-internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubscriber> logger) : ISubscriber, IHostedService, IDisposable
+internal sealed class ClientSubscriber(StreamReaders readers, ILogger<ClientSubscriber> logger) : ISubscriber, IHostedService, IDisposable
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<Guid, ClientSubscription> _subscriptions = [];
@@ -16,12 +16,12 @@ internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubsc
 
     public async Task<Guid> Subscribe(StreamId stream, CommitHandler handler, long? from)
     {
-        var (id, reader) = (Guid.NewGuid(), NewReader());
+        var (id, reader) = (Guid.NewGuid(), readers.Create());
         var start = from ?? await reader.GetRevision() + 1;
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            _subscriptions[id] = new ClientSubscription(stream, handler, grains, _retries, logger);
+            _subscriptions[id] = new ClientSubscription(stream, handler, readers, _retries, logger);
             _subscriptions[id].Start(start, reader, replaced: null);
         }
 
@@ -40,8 +40,8 @@ internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubsc
             if (from is { } start)
             {
                 current.Dispose();
-                _subscriptions[id] = new ClientSubscription(stream, handler, grains, _retries, logger);
-                _subscriptions[id].Start(start, NewReader(), current);
+                _subscriptions[id] = new ClientSubscription(stream, handler, readers, _retries, logger);
+                _subscriptions[id].Start(start, readers.Create(), current);
             }
             else
             {
@@ -92,6 +92,4 @@ internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubsc
             _subscriptions.Clear();
         }
     }
-
-    private IStreamReaderGrain NewReader() => grains.GetGrain<IStreamReaderGrain>(Guid.NewGuid());
 }

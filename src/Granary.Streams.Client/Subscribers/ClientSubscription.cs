@@ -6,7 +6,7 @@ namespace Granary.Streams.Subscribers;
 
 /// <summary>Reads a stream by long polling and passes it to a client's handler. It survives the loss of every silo.</summary>
 internal sealed class ClientSubscription(
-    StreamId stream, CommitHandler handler, IGrainFactory grains, StreamRetries retries, ILogger logger) : IDisposable
+    StreamId stream, CommitHandler handler, StreamReaders readers, StreamRetries retries, ILogger logger) : IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
@@ -58,9 +58,8 @@ internal sealed class ClientSubscription(
                 }
                 else
                 {
-                    // Orleans chooses the gateway by the grain's key.
                     Close(reader).Ignore();
-                    reader = grains.GetGrain<IStreamReaderGrain>(Guid.NewGuid());
+                    reader = readers.Create();
                 }
 
                 await retries.Wait(exception, attempts, stream, "this client", cancellationToken);

@@ -1,4 +1,3 @@
-using Granary.Protos;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Microsoft.Extensions.Hosting;
@@ -7,55 +6,23 @@ using Orleans.Runtime;
 
 namespace Granary.Streams.Subscribers;
 
-/// <summary>
-/// Holds a client's cursor between its reads. As a stateless worker it runs on the silo of the client's gateway, and needs no directory.
-/// </summary>
+/// <summary>Reads for an Orleans client. As a stateless worker it runs on the silo of its gateway, and needs no directory.</summary>
 [StatelessWorker(1, removeIdleWorkers: false), CollectionAgeLimit(Minutes = 2), GrainType("granary-stream-reader")]
-internal sealed class StreamReaderGrain(IChangeSource source, IStreamStore store, IHostApplicationLifetime lifetime)
+internal sealed class StreamReaderGrain(StreamReaders readers, IChangeSource source, IStreamStore store, IHostApplicationLifetime lifetime)
     : Grain, IStreamReaderGrain, IDisposable
 {
-    private static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(2);
+    private readonly CursorReader _reader = new(source, store, lifetime);
 
-    private IStreamCursor? _cursor;
+    private CursorReader Reader => readers is LocalStreamReaders
+        ? throw new NotSupportedException(
+            "An Orleans client cannot subscribe to keys through an application with UseGranary(), because the silo's ports have no " +
+            "login. Watch them with an IGranaryClient, or subscribe in a grain.")
+        : _reader;
 
-    // The end of the last response.
-    private ItemPosition _next;
+    public Task<long> GetRevision() => Reader.GetRevision();
 
-    public async Task<long> GetRevision() => (await ReadHeader(CancellationToken.None)).Revision;
-
-    public async Task<StreamBatch> Read(StreamId stream, ItemPosition from, CancellationToken cancellationToken)
-    {
-        ResponseHeader? header = null;
-        if (_cursor is null || from != _next)
-        {
-            // It tells the client whether its position belongs to this store.
-            header = await ReadHeader(cancellationToken);
-            _cursor?.Dispose();
-            _cursor = source.Open(CommitStream.KeysOf(stream), from.Revision);
-            _next = from;
-        }
-
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lifetime.ApplicationStopping);
-        timeout.CancelAfter(PollTimeout);
-        StreamBatch batch;
-        try
-        {
-            batch = await _cursor.Read(timeout.Token);
-            _cursor.Acknowledge(batch);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            if (!store.HasLeader || lifetime.ApplicationStopping.IsCancellationRequested)
-            {
-                throw new OrleansException("The gateway's member is stopping or has no leader. The client tries another gateway.");
-            }
-
-            batch = new StreamBatch(new ItemPosition(_cursor.Progress.Pending), []);
-        }
-
-        _next = batch.Next;
-        return batch with { Store = header };
-    }
+    public Task<StreamBatch> Read(StreamId stream, ItemPosition from, CancellationToken cancellationToken) =>
+        Reader.Read(stream, from, cancellationToken);
 
     public Task Close()
     {
@@ -63,8 +30,5 @@ internal sealed class StreamReaderGrain(IChangeSource source, IStreamStore store
         return Task.CompletedTask;
     }
 
-    public void Dispose() => _cursor?.Dispose();
-
-    private async Task<ResponseHeader> ReadHeader(CancellationToken cancellationToken) =>
-        (await store.Execute(Operations.Get(Operations.Only(store.Keys.Subscriptions)), cancellationToken)).Header;
+    public void Dispose() => _reader.Dispose();
 }
