@@ -1,6 +1,9 @@
+using Granary.Client;
 using Granary.Streams.Reading;
+using Granary.Streams.Remote;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Orleans.Streams;
 
 namespace Granary.Streams.Tests;
@@ -14,7 +17,7 @@ public abstract class SeparateStoreTests(Product separate) : SiloTest(separate)
         Array.ForEach(Keys("old/", 200), key => Store.Put(key));
         await Start();
         var ofService = await SubscribeClient(Cluster.Silos[0].ServiceProvider.GetRequiredService<IClusterClient>());
-        Recorder[] ofPrefix = [await Subscribe("g", "a/"), ofService, await SubscribeClient(Cluster.Client)];
+        Recorder[] ofPrefix = [await Subscribe("g", "a/"), ofService];
         var kept = ScriptOf("kept").Recorder;
         var lost = ScriptOf("lost").Recorder;
         Store.Put("a/1", "jobs/kept", "jobs/lost");
@@ -28,6 +31,58 @@ public abstract class SeparateStoreTests(Product separate) : SiloTest(separate)
         await Task.WhenAll(ofPrefix.Select(static recorder => recorder.Receives("a/1", "reset", "a/2")));
         await kept.Receives("jobs/kept", "reset", "jobs/kept");
         await Recorder.Until("the grain without a key continues", () => lost.Commits.Count == 2);
+    }
+
+    [Fact]
+    public async Task An_Orleans_client_cannot_read_the_store_through_the_application()
+    {
+        await Start();
+
+        var refused = await Assert.ThrowsAsync<NotSupportedException>(() => SubscribeClient(Cluster.Client));
+
+        Assert.Contains("IGranaryClient", refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_replaced_store_is_reported_even_if_it_refuses_the_login_at_first()
+    {
+        var cancellation = TestContext.Current.CancellationToken;
+        Array.ForEach(Keys("old/", 20), key => Store.Put(key));
+        var revision = Store.Put("a/1");
+        await Remote.RequireLogin("secret");
+        await using var client = new GranaryClient(
+            new GranaryClientOptions { Endpoints = { Remote.Address }, UserName = "root", Password = "secret" });
+        using var services = new ServiceCollection().AddLogging(logging => logging.AddProvider(Warnings)).BuildServiceProvider();
+        var source = ActivatorUtilities.CreateInstance<ClientSource>(services, client, ReservedKeys.Default);
+        using var cursor = source.Open(ReservedKeys.Under("a/"), revision);
+        cursor.Acknowledge(await cursor.Read(cancellation));
+
+        await Remote.Replace(() => Remote.RequireLogin("other"));
+
+        // etcd's refusal of the old token already names the new cluster.
+        var reading = ReadOn();
+        await Recorder.Until("the watch is refused", () => Warnings.CountOf("to this silo") > 0 || reading.IsCompleted);
+        await Remote.ChangePassword("other", "secret");
+
+        await Assert.ThrowsAsync<StoreResetException>(() => reading.WaitAsync(Generous, cancellation));
+
+        async Task ReadOn()
+        {
+            while (true)
+            {
+                cursor.Acknowledge(await cursor.Read(cancellation));
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_service_leaves_the_default_keys_to_replicas_that_have_not_claimed_them()
+    {
+        Store.Put(ReservedKeys.Default.ImplicitStarts + "other/jobs");
+
+        await Start();
+
+        Assert.NotEmpty(Store.Read("orleans/tests/streams/implicit/"));
     }
 
     [Fact]

@@ -155,7 +155,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
             var complete = _pending.GetRange(0, whole);
             _pending.RemoveRange(0, whole);
             _next = complete[^1].Revision + 1;
-            return new WatchUpdate(_next - 1, complete);
+            return new WatchUpdate(_next - 1, complete) { ClusterId = _cluster };
         }
 
         WatchEvent[] events = _pending.Count == 0 ? part.Events : [.. _pending, .. part.Events];
@@ -164,7 +164,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
         // A progress notification means that everything up to its revision was delivered. The creation response implies nothing.
         var revision = events.Length > 0 ? events[^1].Revision : part.IsCreation ? 0 : part.StoreRevision;
         _next = Math.Max(_next, revision + 1);
-        return new WatchUpdate(_next - 1, events);
+        return new WatchUpdate(_next - 1, events) { ClusterId = _cluster };
     }
 
     // Returns false if the stream was interrupted and can be resumed.

@@ -28,6 +28,13 @@ internal sealed partial class ReplicaDelivery(
     [LoggerMessage(1, LogLevel.Warning, "Cannot deliver the subscriptions to keys; retrying.")]
     private static partial void LogFailed(ILogger logger, Exception exception);
 
+    [LoggerMessage(
+        2,
+        LogLevel.Warning,
+        "The service '{Owner}' has claimed the keys in which this replica stores its subscriptions. If it still runs, give it another " +
+        "store, because grain types with one name would share their checkpoints. Otherwise delete the key {Key}.")]
+    private static partial void LogClaimed(ILogger logger, string owner, string key);
+
     private static CheckpointStore CheckpointsOf(ServerRun run) => ActivatorUtilities.CreateInstance<CheckpointStore>(run.Services);
 
     // New implicit subscriptions start before a startup task or a grain of this silo can write.
@@ -91,6 +98,14 @@ internal sealed partial class ReplicaDelivery(
         }
     }
 
+    private async Task ClaimKeys(CancellationToken cancellationToken)
+    {
+        if (await keys.ClaimDefaultKeys(cancellationToken) is { } owner && owner != keys.ServiceId)
+        {
+            LogClaimed(logger, owner, ReservedKeys.Default.Service);
+        }
+    }
+
     private async Task Deliver(ServerRun run)
     {
         var delivery = ActivatorUtilities.CreateInstance<DeliveryServices>(
@@ -105,7 +120,7 @@ internal sealed partial class ReplicaDelivery(
             run.Services.GetRequiredService<RunningAgent>().Agent = agent;
 
             // The claim only guides other instances, so no delivery waits for it. After a failure, the next start repeats it.
-            keys.TakeDefaultKeys(ending.Token).Ignore();
+            ClaimKeys(ending.Token).Ignore();
             await agent.ExecuteTask!;
         }
         catch (OperationCanceledException) when (ending.IsCancellationRequested)

@@ -11,6 +11,8 @@ internal sealed class ReservedKeys(string root)
 
     private readonly ByteString _root = ByteString.CopyFromUtf8(root);
 
+    public string Root => root;
+
     public string Subscriptions => root + "subscriptions/";
 
     public string ImplicitStarts => root + "implicit/";

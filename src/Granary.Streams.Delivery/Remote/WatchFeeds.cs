@@ -12,6 +12,7 @@ internal sealed class WatchFeeds(IGranaryClient client, ReservedKeys reserved, S
     private readonly Dictionary<KeyRange, List<WatchFeed>> _feeds = [];
     private long _revision;
     private long _compactedRevision;
+    private ulong _cluster;
 
     /// <summary>Guards all feeds and their cursors.</summary>
     public Lock Gate { get; } = new();
@@ -66,11 +67,10 @@ internal sealed class WatchFeeds(IGranaryClient client, ReservedKeys reserved, S
         {
             try
             {
-                var options = new WatchOptions { StartRevision = feed.Next, ReturnPrevious = true, ReportProgress = true };
-                await foreach (var update in client.WatchAsync(range, options, cancellationToken))
+                await foreach (var update in client.WatchAsync(range, OptionsOf(feed), cancellationToken))
                 {
                     failures = 0;
-                    await Append(feed, EntriesOf(feed.Keys, update), update.Revision + 1, cancellationToken);
+                    await Append(feed, update, cancellationToken);
                 }
             }
             catch (StoreResetException reset)
@@ -90,6 +90,15 @@ internal sealed class WatchFeeds(IGranaryClient client, ReservedKeys reserved, S
         }
     }
 
+    // Each watch checks that the store is still the one that the earlier watches have read.
+    private WatchOptions OptionsOf(WatchFeed feed)
+    {
+        lock (Gate)
+        {
+            return WatchOptions.After(_revision, _cluster) with { StartRevision = feed.Next, ReturnPrevious = true, ReportProgress = true };
+        }
+    }
+
     private List<FeedEntry> EntriesOf(KeyRange keys, WatchUpdate update)
     {
         var events = update.Events.Select(static change => change.ToMessage());
@@ -103,10 +112,16 @@ internal sealed class WatchFeeds(IGranaryClient client, ReservedKeys reserved, S
     }
 
     // Returns when the feed has capacity for more.
-    private async Task Append(WatchFeed feed, List<FeedEntry> entries, long next, CancellationToken cancellationToken)
+    private async Task Append(WatchFeed feed, WatchUpdate update, CancellationToken cancellationToken)
     {
+        var entries = EntriesOf(feed.Keys, update);
+        var next = update.Revision + 1;
         lock (Gate)
         {
+            // After a reset, it would bring back the revision of the old store.
+            cancellationToken.ThrowIfCancellationRequested();
+            _cluster = update.ClusterId;
+
             // The first update only repeats the start, which may be in the future.
             if (next > feed.Next)
             {
@@ -151,6 +166,8 @@ internal sealed class WatchFeeds(IGranaryClient client, ReservedKeys reserved, S
             }
 
             _feeds.Clear();
+            _revision = 0;
+            _cluster = 0;
         }
     }
 }

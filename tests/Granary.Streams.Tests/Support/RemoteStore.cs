@@ -1,3 +1,4 @@
+using Granary.Client;
 using Granary.Protos;
 using Granary.TestSupport;
 
@@ -19,13 +20,32 @@ internal sealed class RemoteStore(TestSupport.Server server) : KeyWriter, IAsync
     public static async Task<RemoteStore> Start(Product product) => new(await TestSupport.Server.Start(product, Cancellation, Flags));
 
     /// <summary>Puts a new store at the same address, once an action has filled it.</summary>
-    public async Task Replace(Action fill)
+    public Task Replace(Action fill) => Replace(() => Task.Run(fill));
+
+    /// <inheritdoc cref="Replace(Action)"/>
+    public async Task Replace(Func<Task> fill)
     {
         await using var replaced = _server;
         _server = await TestSupport.Server.Start(replaced.Product, Cancellation, Flags);
-        fill();
+        await fill();
         Proxy.Target = new Uri(_server.Address).Port;
         Proxy.CloseOpenConnections();
+    }
+
+    public async Task RequireLogin(string password)
+    {
+        await using var client = new GranaryClient(_server.Address);
+        await client.Administration.AddUserAsync("root", password, Cancellation);
+        await client.Administration.AddRoleAsync("root", Cancellation);
+        await client.Administration.GrantRoleAsync("root", "root", Cancellation);
+        await client.Administration.EnableAuthenticationAsync(Cancellation);
+    }
+
+    public async Task ChangePassword(string current, string next)
+    {
+        var root = new GranaryClientOptions { Endpoints = { _server.Address }, UserName = "root", Password = current };
+        await using var client = new GranaryClient(root);
+        await client.Administration.ChangePasswordAsync("root", next, Cancellation);
     }
 
     public override long Compact(long revision)

@@ -24,7 +24,7 @@ internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions>
 
     public virtual TimeProvider ProbeClock => TimeProvider.System;
 
-    private string ServiceId => cluster.Value.ServiceId;
+    public string ServiceId => cluster.Value.ServiceId;
 
     // The application's own failure detection handles a silent silo.
     public virtual Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken) =>
@@ -34,14 +34,16 @@ internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions>
     public Task<TxnResponse> Txn(TxnRequest request, CancellationToken cancellationToken) =>
         client.Txn().Calls.Invoke(UnaryMethods.ReadTxn, request, cancellationToken);
 
-    /// <summary>Records that the default keys are this service's, because the store runs in its processes.</summary>
-    public async Task TakeDefaultKeys(CancellationToken cancellationToken)
+    /// <summary>Records that the default keys are this service's, unless another has claimed them. Returns the one that has them.</summary>
+    public async Task<string?> ClaimDefaultKeys(CancellationToken cancellationToken)
     {
         var key = ReservedKeys.Default.Service;
-        if ((await client.GetAsync(key, cancellationToken))?.Value.ToString() != ServiceId)
+        if (await client.GetAsync(key, cancellationToken) is null)
         {
-            await client.PutAsync(key, ServiceId, cancellationToken: cancellationToken);
+            await client.Txn().If(When.ModRevision(key) == 0).Then(Op.Put(key, ServiceId)).CommitAsync(cancellationToken);
         }
+
+        return (await client.GetAsync(key, cancellationToken))?.Value.ToString();
     }
 
     /// <summary>Sets <see cref="Keys"/> for an instance without a replica. A service keeps its own keys once it has used them.</summary>
@@ -72,14 +74,15 @@ internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions>
     private Task<bool> HasKeys(KeyRange keys, CancellationToken cancellationToken) =>
         IfPermitted(async () => (await client.RangeAsync(keys, new RangeOptions { CountOnly = true }, cancellationToken)).Count > 0);
 
+    // Keys without a claim belong to the silos of a GranaryHost, or to replicas of an earlier release.
     private Task<bool> TryClaimDefaultKeys(CancellationToken cancellationToken) => IfPermitted(async () =>
     {
-        var key = ReservedKeys.Default.Service;
-        if (await client.GetAsync(key, cancellationToken) is null)
+        var isUsed = await HasKeys(KeyRange.Prefix(ReservedKeys.Default.Root), cancellationToken);
+        if (isUsed && await client.GetAsync(ReservedKeys.Default.Service, cancellationToken) is null)
         {
-            await client.Txn().If(When.ModRevision(key) == 0).Then(Op.Put(key, ServiceId)).CommitAsync(cancellationToken);
+            return false;
         }
 
-        return (await client.GetAsync(key, cancellationToken))?.Value.ToString() == ServiceId;
+        return await ClaimDefaultKeys(cancellationToken) == ServiceId;
     });
 }
