@@ -12,8 +12,10 @@ internal static class QueueSpans
     // The client's name, so that an application needs no further source.
     private static readonly ActivitySource Source = new("Granary.Client");
 
+    public static bool HasListeners => Source.HasListeners();
+
     public static Activity? StartSend(string provider, StreamId stream, int count) =>
-        Source.HasListeners() ? Start("send", ActivityKind.Producer, provider, stream, count, parent: default, links: null) : null;
+        Start("send", ActivityKind.Producer, provider, stream, count, parent: default, links: null);
 
     /// <summary>Records the current span in a message.</summary>
     public static StoredMessage WithTrace(StoredMessage message) => Activity.Current is { IdFormat: ActivityIdFormat.W3C } span
@@ -22,7 +24,7 @@ internal static class QueueSpans
 
     public static Activity? StartProcess(string provider, StreamId stream, StoredMessage message, Guid subscription)
     {
-        if (!Source.HasListeners())
+        if (!HasListeners)
         {
             return null;
         }

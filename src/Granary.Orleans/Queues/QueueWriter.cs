@@ -35,7 +35,10 @@ internal sealed class QueueWriter(QueueServices services, int queue)
     private readonly ConcurrentDictionary<StreamId, bool> _full = new();
 
     /// <summary>Completes when the message is stored.</summary>
-    public async Task Add(StreamId stream, StoredMessage message)
+    public Task Add(StreamId stream, StoredMessage message) =>
+        QueueSpans.HasListeners ? AddInSpan(stream, message) : Enqueue(stream, new Pending(QueueSpans.WithTrace(message)));
+
+    private async Task AddInSpan(StreamId stream, StoredMessage message)
     {
         using var span = QueueSpans.StartSend(services.Name, stream, message.Count);
         try
