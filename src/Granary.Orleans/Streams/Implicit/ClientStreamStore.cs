@@ -18,6 +18,8 @@ namespace Granary.Orleans.Streams.Implicit;
 /// </remarks>
 internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions> cluster) : IStreamStore
 {
+    private volatile bool _hasClaimed;
+
     public bool HasLeader => true;
 
     public ReservedKeys Keys { get; private set; } = ReservedKeys.Default;
@@ -30,19 +32,28 @@ internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions>
     public virtual Task<bool> Responds(SiloAddress silo, TimeSpan timeout, CancellationToken cancellationToken) =>
         Task.FromResult(true);
 
-    // These txns may be repeated, so the client retries them as it does reads.
-    public Task<TxnResponse> Txn(TxnRequest request, CancellationToken cancellationToken) =>
-        client.Txn().Calls.Invoke(UnaryMethods.ReadTxn, request, cancellationToken);
+    public async Task<TxnResponse> Txn(TxnRequest request, CancellationToken cancellationToken)
+    {
+        // If a client has deleted the claim, the next start would take the keys that are written now for those of another service.
+        if (_hasClaimed && request.Success.Any(static operation => operation.RequestRange is null))
+        {
+            await ClaimDefaultKeys(cancellationToken);
+        }
+
+        // These txns may be repeated, so the client retries them as it does reads.
+        return await client.Txn().Calls.Invoke(UnaryMethods.ReadTxn, request, cancellationToken);
+    }
 
     /// <summary>Records that the default keys are this service's, unless another has claimed them. Returns the one that has them.</summary>
     public async Task<string?> ClaimDefaultKeys(CancellationToken cancellationToken)
     {
         var key = ReservedKeys.Default.Service;
-        if (await client.GetAsync(key, cancellationToken) is null)
+        if (await client.GetAsync(key, cancellationToken) is { } claim)
         {
-            await client.Txn().If(When.ModRevision(key) == 0).Then(Op.Put(key, ServiceId)).CommitAsync(cancellationToken);
+            return claim.Value.ToString();
         }
 
+        await client.Txn().If(When.ModRevision(key) == 0).Then(Op.Put(key, ServiceId)).CommitAsync(cancellationToken);
         return (await client.GetAsync(key, cancellationToken))?.Value.ToString();
     }
 
@@ -50,6 +61,7 @@ internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions>
     public async Task ChooseKeys(CancellationToken cancellationToken)
     {
         var ownRoot = $"orleans/{Uri.EscapeDataString(ServiceId)}/streams/";
+        _hasClaimed = false;
         var members = new MembershipKeys(cluster.Value.ClusterId).Members;
 
         // The replicas of an earlier release use the default keys without a claim.
@@ -83,6 +95,7 @@ internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions>
             return false;
         }
 
-        return await ClaimDefaultKeys(cancellationToken) == ServiceId;
+        _hasClaimed = await ClaimDefaultKeys(cancellationToken) == ServiceId;
+        return _hasClaimed;
     });
 }
