@@ -47,7 +47,6 @@ public abstract class SeparateStoreTests(Product separate) : SiloTest(separate)
     public async Task A_replaced_store_is_reported_even_if_it_refuses_the_login_at_first()
     {
         var cancellation = TestContext.Current.CancellationToken;
-        Array.ForEach(Keys("old/", 20), key => Store.Put(key));
         var revision = Store.Put("a/1");
         await Remote.RequireLogin("secret");
         await using var client = new GranaryClient(
@@ -57,9 +56,14 @@ public abstract class SeparateStoreTests(Product separate) : SiloTest(separate)
         using var cursor = source.Open(ReservedKeys.Under("a/"), revision);
         cursor.Acknowledge(await cursor.Read(cancellation));
 
-        await Remote.Replace(() => Remote.RequireLogin("other"));
+        // etcd does not respond to a token until it has applied as many entries as the store that issued it.
+        await Remote.Replace(() =>
+        {
+            Array.ForEach(Keys("new/", 40), key => Store.Put(key));
+            return Remote.RequireLogin("other");
+        });
 
-        // etcd's refusal of the old token already names the new cluster.
+        // A refusal that names the new cluster reports the reset already.
         var reading = ReadOn();
         await Recorder.Until("the watch is refused", () => Warnings.CountOf("to this silo") > 0 || reading.IsCompleted);
         await Remote.ChangePassword("other", "secret");
