@@ -12,4 +12,8 @@ namespace Granary.Orleans.Queues;
 /// <param name="EndsEntry">Whether it is the last message of its entry.</param>
 /// <param name="Addressee">For a dead letter that is delivered again, its subscription.</param>
 internal sealed record QueuedMessage(
-    StreamId Stream, EventSequenceTokenV2 Token, StoredMessage Stored, Bytes EntryKey, bool EndsEntry, Guid? Addressee);
+    StreamId Stream, EventSequenceTokenV2 Token, StoredMessage Stored, Bytes EntryKey, bool EndsEntry, Guid? Addressee)
+{
+    /// <summary>What it counts for in the backlog. The last message of an entry stands for the whole entry.</summary>
+    public long BacklogBytes { get; } = EndsEntry ? Charge.Of(EntryKey).Bytes : 0;
+}

@@ -66,9 +66,8 @@ internal sealed class StoreProbe(IGranaryClient client, Bytes key)
     private static bool IsOfStore(Exception? failure) => failure switch
     {
         null => false,
-        GranaryException store => StartRetries.IsOutage(store)
+        GranaryException store => store.IsTransient
             || store.IsStoreFull
-            || store.IsThrottled
             || store.Message.StartsWith("granary: quota exceeded", StringComparison.Ordinal)
             || QueueLimits.IsRefusal(store),
         AggregateException several => several.InnerExceptions.Any(IsOfStore),

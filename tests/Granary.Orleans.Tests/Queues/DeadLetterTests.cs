@@ -112,7 +112,7 @@ public sealed class DeadLetterTests(BothServers servers)
     }
 
     [Fact]
-    public async Task A_letter_for_a_subscription_that_is_not_resumed_returns_even_if_the_grain_has_subscribed_anew()
+    public async Task A_letter_for_a_subscription_that_is_not_resumed_returns_even_if_the_grain_has_subscribed_again()
     {
         await using var cluster = await QueueCluster.Start(servers, RetryBriefly);
         var stream = cluster.Stream<int>("a", "explicit");

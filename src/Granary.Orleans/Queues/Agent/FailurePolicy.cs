@@ -32,7 +32,7 @@ internal sealed partial class FailurePolicy(QueueServices services, Func<bool> k
         var cursor = delivery.Cursor;
         delivery.SkipItems(SubscriberFailure.HandledItemsOf(failure));
 
-        // A grain that subscribes anew at each activation has the item already.
+        // A grain that subscribes again at each activation has the item already.
         var isNotResumed = SubscriberFailure.IsNotResumed(failure);
         if (isNotResumed && (services.Options.DropItemsIfNotResumed || cursor.Backlog.IsHandledOtherwise(delivery)))
         {

@@ -59,7 +59,7 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
         {
             var backlog = BacklogOf(message.Stream);
             backlog.Add(message);
-            _backlogBytes += message.EndsEntry ? Charge.Of(message.EntryKey).Bytes : 0;
+            _backlogBytes += message.BacklogBytes;
             Wake(backlog);
             _toWake[backlog]++;
         }
@@ -108,7 +108,7 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
     {
         if (message.EndsEntry)
         {
-            _backlogBytes -= Charge.Of(message.EntryKey).Bytes;
+            _backlogBytes -= message.BacklogBytes;
             _oldestTicks = _backlogBytes == 0 ? 0 : _oldestTicks;
             cleanup.Delete(message.Stream, message.EntryKey);
         }

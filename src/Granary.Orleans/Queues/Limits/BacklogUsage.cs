@@ -15,8 +15,8 @@ namespace Granary.Orleans.Queues.Limits;
 /// </remarks>
 internal sealed class BacklogUsage
 {
-    /// <summary>The backlog never exceeds this multiple of its limit, except by the writes that were admitted concurrently.</summary>
-    public const int MaxMultiple = 4;
+    // The backlog never exceeds this multiple of its limit, except by the writes that were admitted concurrently.
+    private const int MaxMultiple = 4;
 
     private const int OutsideCapacity = 3;
     private const int OutsideStreamWeight = 16;
