@@ -1,12 +1,13 @@
 using System.Diagnostics;
+using Granary.Client.Connections;
 
 namespace Granary.Orleans.Batching;
 
 /// <summary>Leads from the trace of each request to the call of its batch, which can be in only one trace.</summary>
 internal static class BatchSpans
 {
-    // The client's name, so that an application needs no further source.
-    private static readonly ActivitySource Source = new("Granary.Client");
+    // The client's own, so that an application needs no further source.
+    private static readonly ActivitySource Source = Telemetry.Source;
 
     /// <summary>Starts the batch's span in the first sampled trace, and gives each other one a span that links to it.</summary>
     public static Activity? Start(IEnumerable<Activity?> callers)

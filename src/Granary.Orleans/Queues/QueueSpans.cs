@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Granary.Client.Connections;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Queues;
@@ -9,8 +10,8 @@ internal static class QueueSpans
     // A cycle of handlers would make one endless trace. From this depth on, a handler starts a new trace, which links to its producer.
     private const int MaxDepthOfTrace = 16;
 
-    // The client's name, so that an application needs no further source.
-    private static readonly ActivitySource Source = new("Granary.Client");
+    // The client's own, so that an application needs no further source.
+    private static readonly ActivitySource Source = Telemetry.Source;
 
     public static bool HasListeners => Source.HasListeners();
 
