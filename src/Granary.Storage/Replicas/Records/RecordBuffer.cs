@@ -79,13 +79,14 @@ public sealed class RecordBuffer
     }
 
     /// <summary>The age of the oldest record that is not confirmed, even if it has been dropped.</summary>
+    /// <remarks>It is zero only if all records are confirmed, however young the record is, and even if the clock was set back.</remarks>
     public TimeSpan Lag
     {
         get
         {
             lock (_gate)
             {
-                return TimeSpan.FromMilliseconds(_unconfirmedSince is { } since ? Math.Max(0, Now - since) : 0);
+                return TimeSpan.FromMilliseconds(_unconfirmedSince is { } since ? Math.Max(1, Now - since) : 0);
             }
         }
     }
