@@ -97,10 +97,13 @@ internal sealed class DirectoryTarget(string root, MountCheck mount) : IBackupTa
         // No file stays open between calls.
     }
 
-    private static void CreateDirectory(string directory)
+    private void CreateDirectory(string directory)
     {
         if (!Directory.Exists(directory))
         {
+            // It may be missing because of an unmount since the last check.
+            mount.ThrowIfGone();
+
             // One at a time, so that the parents are private too.
             CreateDirectory(Path.GetDirectoryName(directory)!);
             DurableFiles.CreateDirectory(directory);
