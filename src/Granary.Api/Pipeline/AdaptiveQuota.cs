@@ -26,6 +26,9 @@ internal sealed partial class AdaptiveQuota(
     Replica replica, ClusterQuota cluster, ILeadership leadership, ReadBarrier barrier, Compactions compactions, Alarms alarms,
     RequestDeadlines deadlines, ApiOptions options, TimeProvider time, ILogger<AdaptiveQuota> logger) : BackgroundService
 {
+    // A pass compacts the history that existed at its start, while other members write more. Deletions can continue on a full store.
+    private const int MaxPasses = 8;
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly SemaphoreSlim _compacting = new(1);
@@ -51,12 +54,7 @@ internal sealed partial class AdaptiveQuota(
         try
         {
             await (alarms.IsAtQuota || cost < FreeBytes ? Task.CompletedTask : cluster.Refresh());
-            for (var last = replica.State.Revision; cost >= FreeBytes && replica.State.CompactedRevision < last;)
-            {
-                await CompactHalf(deadline);
-            }
-
-            var free = FreeBytes;
+            var free = await CompactUntilFits(cost, deadline);
             if (cost >= free)
             {
                 RecordFull(free);
@@ -116,6 +114,30 @@ internal sealed partial class AdaptiveQuota(
         finally
         {
             _compacting.Release();
+        }
+    }
+
+    // Returns the free bytes that ended the compactions. Measuring again could see other members' writes in the space just reclaimed.
+    private async Task<long> CompactUntilFits(long cost, RequestDeadline deadline)
+    {
+        var passes = alarms.IsAtQuota ? 1 : MaxPasses;
+        var last = replica.State.Revision;
+        while (true)
+        {
+            var free = FreeBytes;
+            var state = replica.State;
+            if (state.CompactedRevision >= last)
+            {
+                passes--;
+                last = state.Revision;
+            }
+
+            if (cost < free || passes == 0 || state.CompactedRevision == state.Revision)
+            {
+                return free;
+            }
+
+            await CompactHalf(deadline);
         }
     }
 
