@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Platform;
 using Granary.Protos;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
@@ -22,7 +23,7 @@ internal sealed partial class DeliveryAgent(
 
     private readonly Lock _gate = new();
     private readonly PartitionTable _table = new(ownership, checkpoints, services);
-    private readonly RevisionAges _ages = new(TimeProvider.System);
+    private readonly RevisionTimes _ages = new(TimeProvider.System);
     private readonly ByteString _resetKey = ByteString.CopyFromUtf8(registry.Keys.Reset);
 
     // Follows the keys of the explicit subscriptions. A change is acknowledged once it is in the table.
@@ -46,7 +47,7 @@ internal sealed partial class DeliveryAgent(
     public SubscriptionReport Report()
     {
         var revision = services.Source.Revision;
-        _ages.Record(revision);
+        _ages.Add(revision);
         lock (_gate)
         {
             return new SubscriptionReport(_table.ListStates(), revision, _ages);
@@ -215,7 +216,7 @@ internal sealed partial class DeliveryAgent(
         using var timer = new PeriodicTimer(services.Options.Value.CheckpointInterval);
         for (var tick = 1L; await timer.WaitForNextTickAsync(cancellationToken); tick++)
         {
-            _ages.Record(services.Source.Revision);
+            _ages.Add(services.Source.Revision);
             await WriteCheckpoints(includeIdle: tick % IdleIntervals == 0, cancellationToken);
         }
     }

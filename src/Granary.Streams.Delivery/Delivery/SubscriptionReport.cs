@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Platform;
 using Granary.Protos.Admin;
 using Granary.Streams.Subscribers;
 using Orleans.Runtime;
@@ -7,7 +8,7 @@ namespace Granary.Streams.Delivery;
 
 /// <summary>Presents a silo's subscriptions to operators: as metrics, and as a list.</summary>
 /// <param name="revision">The store's revision before the states were read.</param>
-internal sealed class SubscriptionReport(List<SubscriptionState> states, long revision, RevisionAges ages)
+internal sealed class SubscriptionReport(List<SubscriptionState> states, long revision, RevisionTimes ages)
 {
     /// <summary>The bytes by which operators name a grain.</summary>
     public static ByteString NameOf(GrainId grain) => ByteString.CopyFrom([.. grain.Type.AsSpan(), (byte)'/', .. grain.Key.AsSpan()]);
@@ -17,7 +18,8 @@ internal sealed class SubscriptionReport(List<SubscriptionState> states, long re
         foreach (var type in states.GroupBy(static state => state.Subscription.Grain.Type))
         {
             var oldest = type.Min(static state => state.Pending);
-            yield return new GrainTypeLag(type.Key, type.Count(static one => one.Failure is not null), LagOf(oldest), ages.AgeOf(oldest));
+            var failing = type.Count(static one => one.Failure is not null);
+            yield return new GrainTypeLag(type.Key, failing, LagOf(oldest), ages.MinAgeOf(oldest));
         }
     }
 
@@ -49,7 +51,7 @@ internal sealed class SubscriptionReport(List<SubscriptionState> states, long re
         IsPrefix = CommitStream.IsOfPrefix(state.Subscription.Stream),
         Revision = state.Pending,
         LagRevisions = LagOf(state.Pending),
-        LagSeconds = ages.AgeOf(state.Pending).TotalSeconds,
+        LagSeconds = ages.MinAgeOf(state.Pending).TotalSeconds,
         Failures = state.Failure?.Count ?? 0,
         LastError = state.IsOrphaned ? "No running member has this grain type." : state.Failure?.LastError ?? "",
         Member = state.IsOrphaned ? "" : member,

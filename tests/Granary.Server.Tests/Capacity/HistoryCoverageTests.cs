@@ -1,5 +1,6 @@
 using Granary.Client;
 using Granary.Grains.Maintenance;
+using Granary.Platform;
 using Granary.TestSupport;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;

@@ -1,8 +1,8 @@
-namespace Granary.Grains.Maintenance;
+namespace Granary.Platform;
 
 /// <summary>Bounds the time at which the store reached a revision, from samples of its current revision. It is thread-safe.</summary>
 /// <remarks>Older samples are thinned out, so a year needs about a thousand, and a bound is off by 2 % of its age.</remarks>
-internal sealed class RevisionTimes(TimeProvider time)
+public sealed class RevisionTimes(TimeProvider time)
 {
     private const double Resolution = 0.02;
 
