@@ -1,3 +1,4 @@
+using Granary.Grains.Subscriptions;
 using Granary.Platform;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.Hosting;
@@ -53,7 +54,7 @@ public sealed partial class HistoryCoverage(Replica replica, TimeProvider time, 
         try
         {
             using var view = replica.View();
-            return StoredSubscriptions.ExistIn(view);
+            return new StoredSubscriptions(view).Any();
         }
         catch (Exception exception)
         {

@@ -18,9 +18,5 @@ internal sealed class SubscriptionAdminGrain : Grain, ISubscriptionAdminGrain
     public Task<SubscriptionListResponse> List(SubscriptionListRequest request, string member) =>
         Task.FromResult(Agent.Report().List(request, member));
 
-    public Task<bool> Skip(SubscriptionSkipRequest request)
-    {
-        Guid? id = request.Id.Length > 0 ? Guid.Parse(request.Id) : null;
-        return Task.FromResult(Agent.Skip(request.Subscriber, id, request.Revision));
-    }
+    public Task<bool> Skip(SubscriptionSkipRequest request) => Task.FromResult(Agent.Skip(request));
 }

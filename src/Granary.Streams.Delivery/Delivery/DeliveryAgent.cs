@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Platform;
 using Granary.Protos;
+using Granary.Protos.Admin;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Microsoft.Extensions.Hosting;
@@ -82,6 +83,10 @@ internal sealed partial class DeliveryAgent(
 
         return isSkipped;
     }
+
+    /// <inheritdoc cref="Skip(ByteString, Guid?, long)"/>
+    public bool Skip(SubscriptionSkipRequest request) =>
+        Skip(request.Subscriber, request.Id.Length > 0 ? Guid.Parse(request.Id) : null, request.Revision);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {

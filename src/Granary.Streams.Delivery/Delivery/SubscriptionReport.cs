@@ -23,6 +23,10 @@ internal sealed class SubscriptionReport(List<SubscriptionState> states, long re
         }
     }
 
+    /// <summary>Keeps the subscriptions that are failing, or that lag by more than some time.</summary>
+    public SubscriptionReport OnlyUnhealthy(TimeSpan lag) =>
+        new(states.FindAll(state => state.Failure is not null || ages.MinAgeOf(state.Pending) > lag), revision, ages);
+
     /// <summary>Returns the failing subscriptions, and then the others by lag. The caller has resolved the request's limit.</summary>
     public SubscriptionListResponse List(SubscriptionListRequest request, string member)
     {

@@ -19,6 +19,12 @@ internal sealed class ReservedKeys(string root)
 
     public string Checkpoints => root + "checkpoints/";
 
+    /// <summary>The silos that a store cannot call list their failing and lagging subscriptions here, one key each.</summary>
+    public string Reports => root + "reports/";
+
+    /// <summary>An operator's skips wait here, under the name of a silo's report.</summary>
+    public string Skips => root + "skips/";
+
     /// <summary>Holds the ID of the service that uses these keys.</summary>
     public string Service => root + "service";
 
@@ -26,6 +32,9 @@ internal sealed class ReservedKeys(string root)
     public string Reset => Subscriptions + "reset";
 
     public KeyRange AllSubscriptions => Under(Subscriptions);
+
+    /// <param name="segment">The escaped ID of the service.</param>
+    public static ReservedKeys OfService(string segment) => new($"orleans/{segment}/streams/");
 
     public static KeyRange Under(string prefix) => KeyRange.OfPrefix(ByteString.CopyFromUtf8(prefix));
 

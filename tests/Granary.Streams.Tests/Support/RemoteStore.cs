@@ -1,5 +1,6 @@
 using Granary.Client;
 using Granary.Protos;
+using Granary.Protos.Admin;
 using Granary.TestSupport;
 
 namespace Granary.Streams.Tests.Support;
@@ -14,6 +15,8 @@ internal sealed class RemoteStore(TestSupport.Server server) : KeyWriter, IAsync
     public TcpProxy Proxy { get; } = TcpProxy.To(server);
 
     public string Address => $"http://{Proxy.Endpoint}";
+
+    public StreamAdmin.StreamAdminClient Streams => new(_server.Channel);
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 

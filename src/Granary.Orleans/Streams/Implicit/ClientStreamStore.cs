@@ -60,14 +60,14 @@ internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions>
     /// <summary>Sets <see cref="Keys"/> for an instance without a replica. A service keeps its own keys once it has used them.</summary>
     public async Task ChooseKeys(CancellationToken cancellationToken)
     {
-        var ownRoot = $"orleans/{Uri.EscapeDataString(ServiceId)}/streams/";
+        var own = ReservedKeys.OfService(Uri.EscapeDataString(ServiceId));
         _hasClaimed = false;
         var members = new MembershipKeys(cluster.Value.ClusterId).Members;
 
         // The replicas of an earlier release use the default keys without a claim.
         var usesDefault = await HasKeys(members, cancellationToken)
-            || (!await HasKeys(KeyRange.Prefix(ownRoot), cancellationToken) && await TryClaimDefaultKeys(cancellationToken));
-        Keys = usesDefault ? ReservedKeys.Default : new ReservedKeys(ownRoot);
+            || (!await HasKeys(KeyRange.Prefix(own.Root), cancellationToken) && await TryClaimDefaultKeys(cancellationToken));
+        Keys = usesDefault ? ReservedKeys.Default : own;
     }
 
     // The instance's user may be limited to some keys.
