@@ -63,7 +63,9 @@ internal sealed class RaftMember : IAsyncDisposable
         State = new ClusterStateClient(_raft, RaftLeader, Client, View, Contact, Lifetime);
         VoteRelease = new VoteRelease(_raft, log, View, RaftLeader, Client, logger);
         _sender = new ReplicaSender(Stored);
-        _trimmer = new LogTrimmer(options, log, Published, Stored, _sender);
+        var retention = new LogRetention(options, Stored, logger);
+        log.Retained = retention.Entries;
+        _trimmer = new LogTrimmer(options, log, Published, Stored, retention);
         var spool = new SnapshotSpool(options.Directory.SnapshotPath);
         Fetcher = new ReplicaFetcher(Id, options, Stored, spool, _trimmer, Client, View, Published, Lifetime, logger);
     }

@@ -19,6 +19,10 @@ public static class RaftMetrics
             "granary.raft.silos", () => member.View.Known.Silos.Count(static silo => silo.Status == (int)SiloStatus.Active), description: "Active silos in Orleans' membership table.");
         meter.CreateObservableGauge("granary.raft.log.bytes", () => member.Log.SizeBytes, description: "Size of the Raft entries that this member keeps in memory.");
         meter.CreateObservableGauge(
+            "granary_raft_retained_log_bytes",
+            () => member.Log.Retained?.SizeBytes ?? 0,
+            description: "Size of the Raft entries that this member keeps on disk for a lagging one.");
+        meter.CreateObservableGauge(
             "granary.raft.active_voters",
             () => member.RaftLeader.Won is { } won ? member.Log.Voters.Ids.Count(id => id == member.Id || won.Term.IsActive(id)) : 0,
             description: "On the leader: voters that have responded within the election timeout, including itself. Otherwise 0.");

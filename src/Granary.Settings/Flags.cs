@@ -83,7 +83,7 @@ internal static class Flags
                 "Log that a witness keeps for a member that is down. At this size, the cluster rejects writes " +
                 "(default: four times --raft-log-bytes, and at least 256MiB).",
                 (o, v) => o with { Raft = o.Raft with { WitnessLogBytes = FlagValues.Bytes(v, 64 << 20, 1L << 40) } }, IsOwn: true),
-            new("raft-log-bytes", "SIZE", "Log kept in memory for a lagging member. A member that lags further loads a snapshot (default: 64MiB).",
+            new("raft-log-bytes", "SIZE", "Log kept in memory for a lagging member. A large store keeps more on disk (default: 64MiB).",
                 (o, v) => o with { Raft = o.Raft with { LogBytes = FlagValues.Bytes(v) } }, IsOwn: true),
         ]),
         new("Named stores",

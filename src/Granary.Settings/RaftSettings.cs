@@ -26,10 +26,7 @@ internal sealed record RaftSettings
 
     public long LogBytes { get; init; } = DefaultLogBytes;
 
-    /// <summary>What the source of a snapshot keeps. A short log does not lower it, because transfers would then never end.</summary>
-    public long TransferLogBytes => 4 * Math.Max(LogBytes, DefaultLogBytes);
-
-    // Four times as much must not exceed a third of the heap.
+    // A witness keeps four times as much, which must not exceed a third of the heap.
     private static long DefaultLogBytes => Math.Min(EngineDefaults.RaftLogBytes, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
 
     public long? WitnessLogBytes { get; init; }

@@ -99,6 +99,36 @@ public sealed class ClusterTests
         Assert.Empty(cluster.Checker.Violations);
     }
 
+    [Theory]
+    [InlineData(1_000_000, false)]
+    [InlineData(100, true)]
+    public async Task A_follower_needs_a_snapshot_only_if_the_retained_entries_do_not_reach_it(int retainedBytes, bool needsSnapshot)
+    {
+        await using var cluster = new SimulatedCluster(3)
+        {
+            Publishes = true,
+            RetainedBytes = retainedBytes,
+            MaxBatchBytes = 4 * SimulatedCluster.PayloadBytes,
+        };
+        await cluster.StartAll();
+        await cluster.Converge();
+        await cluster.Crash(3);
+        for (var i = 0; i < 30; i++)
+        {
+            await cluster.Write();
+        }
+
+        await cluster.Converge();
+        await Task.WhenAll(cluster.Running.Select(static process => process.Checkpoint()));
+        Assert.All(cluster.Running, static process => Assert.True(process.Log.Base.Index > 20));
+
+        await cluster.Start(3);
+        var (_, index) = await cluster.Write();
+        await cluster.Until("the follower's log has the new entry", () => cluster.ProcessOf(3)!.Log.CommitIndex >= index);
+        Assert.Equal(needsSnapshot, cluster.Snapshots > 0);
+        Assert.Empty(cluster.Checker.Violations);
+    }
+
     [Fact]
     public async Task A_snapshot_that_a_follower_already_has_is_acknowledged()
     {

@@ -35,7 +35,6 @@ internal static class RaftEngineSettings
         ForcesNewCluster = options.Raft.ForcesNewCluster,
         ChecksReconfiguration = options.Raft.ChecksReconfiguration,
         LogBytes = options.Raft.LogBytes,
-        TransferLogBytes = options.Raft.TransferLogBytes,
         WitnessLogBytes = options.Raft.WitnessLogBytes ?? 4 * Math.Max(options.Raft.LogBytes, RaftEngineOptions.DefaultLogBytes),
         HasNamedStores = Directory.Exists(DataDirectory.NamedStoresIn(options.EffectiveDataDirectory)),
         Hosting = options is { Named: null, Raft.IsWitness: false } ? HostingOf(options.Stores, options.HasSecureStorePorts) : null,

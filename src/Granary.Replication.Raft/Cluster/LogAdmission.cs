@@ -14,7 +14,7 @@ namespace Granary.Replication.Raft.Cluster;
 /// </remarks>
 internal sealed class LogAdmission(RaftLog log, RaftEngineOptions options)
 {
-    // Twice what the log keeps for other members during a snapshot transfer.
+    // Well above what the log keeps for other members.
     private const int UnappliedLimit = 8;
 
     private volatile bool _isJoining;

@@ -63,11 +63,8 @@ public sealed record RaftEngineOptions
     /// <summary>Whether the silo of a member that the leader cannot reach is declared dead, so that its grains fail over.</summary>
     public bool FailsOverGrains { get; init; }
 
-    /// <summary>How much of the log is kept for a lagging member.</summary>
+    /// <summary>How much of the log is kept in memory for a lagging member.</summary>
     public long LogBytes { get; init; } = DefaultLogBytes;
-
-    /// <summary>How much of the log is kept for a member that receives a snapshot from this one.</summary>
-    public long TransferLogBytes { get; init; } = 4 * DefaultLogBytes;
 
     /// <summary>On a witness, the size of its log at which the cluster rejects writes.</summary>
     public long WitnessLogBytes { get; init; } = 4 * DefaultLogBytes;

@@ -3,10 +3,6 @@ using Granary.Replication.Raft.Log;
 namespace Granary.Replication.Raft.Consensus;
 
 /// <summary>Brings the state machine past entries that the leader has trimmed. The state travels outside Raft.</summary>
-/// <remarks>
-/// The source must not trim its log past the transferred state until the member has acknowledged a base. Otherwise a transfer that takes longer than the
-/// interval between two trims would be repeated forever.
-/// </remarks>
 public interface ISnapshotFetcher
 {
     /// <summary>

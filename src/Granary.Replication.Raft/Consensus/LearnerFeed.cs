@@ -9,6 +9,7 @@ public sealed class LearnerFeed
     private readonly RaftLog _log;
     private readonly RaftOptions _options;
     private readonly TermNumber _term;
+    private readonly CatchUpFeed _catchUp;
     private RaftIndex _next;
 
     internal LearnerFeed(PeerLink link, RaftLog log, RaftOptions options, TermNumber term)
@@ -17,6 +18,7 @@ public sealed class LearnerFeed
         _log = log;
         _options = options;
         _term = term;
+        _catchUp = new CatchUpFeed(log, options, term);
         _next = log.CommitIndex + 1;
     }
 
@@ -30,9 +32,9 @@ public sealed class LearnerFeed
         var slice = _log.Read(_next, commit, _options.MaxBatchBytes);
         if (slice.Snapshot is { } snapshot)
         {
-            var isInstalled = (await _link.Send(new RaftRequest.Snapshot(_options.MemberId, _term, snapshot), cancellationToken)).IsAccepted;
+            var isInstalled = (await _catchUp.Send(snapshot, request => _link.Send(request, cancellationToken))).IsAccepted;
             _next = isInstalled ? snapshot.Index + 1 : _next;
-            return isInstalled;
+            return isInstalled || _catchUp.HasAdvanced;
         }
 
         var response = await _link.Send(new RaftRequest.Append(_options.MemberId, _term, _next - 1, previousTerm!.Value, slice.Entries, commit), cancellationToken);

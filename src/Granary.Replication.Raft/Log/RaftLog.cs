@@ -95,6 +95,9 @@ public sealed class RaftLog : IDisposable
 
     internal Safeguards Safeguards => _safeguards;
 
+    /// <summary>The trimmed entries that can still be sent to other members; null if this log keeps none.</summary>
+    internal RetainedEntries? Retained { get; set; }
+
     internal FlushTimes Flushes => _journal.Flushes;
 
     /// <summary>
@@ -176,8 +179,8 @@ public sealed class RaftLog : IDisposable
     }
 
     /// <summary>
-    /// Discards from memory the committed entries up to an index, which the state machine has applied. A member that needs them gets a snapshot. The journal
-    /// keeps them until a <see cref="Checkpoint"/>, so they are back after a restart.
+    /// Discards from memory the committed entries up to an index, which the state machine has applied. A member that needs them gets a
+    /// snapshot, unless they are retained. The journal keeps them until a <see cref="Checkpoint"/>, so they are back after a restart.
     /// </summary>
     /// <param name="index">The last entry to discard.</param>
     /// <param name="summary">The <see cref="SnapshotMetadata.Summary"/> as of that entry.</param>
@@ -205,7 +208,11 @@ public sealed class RaftLog : IDisposable
         }
     }
 
-    public void Dispose() => _journal.Dispose();
+    public void Dispose()
+    {
+        _journal.Dispose();
+        Retained?.Dispose();
+    }
 
     /// <inheritdoc cref="Journal.ReportTo"/>
     internal void ReportTo(CommitLogMetrics metrics) => _journal.ReportTo(metrics);

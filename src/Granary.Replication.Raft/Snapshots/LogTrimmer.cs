@@ -8,12 +8,11 @@ namespace Granary.Replication.Raft.Snapshots;
 
 /// <summary>Discards from memory the entries that neither this member nor a lagging one needs, and from the journal those that the replica has flushed.</summary>
 /// <remarks>
-/// Entries for a lagging member are kept up to a limit. It is higher from the start of a snapshot transfer until the receiver has
-/// caught up, because the transfer would otherwise repeat.
+/// Entries for a lagging member stay in memory up to a limit, and then pass to the <see cref="LogRetention"/>.
 /// A witness has no snapshot to offer instead, so it also keeps every entry that too few full voters have; see <see cref="WitnessLogs"/>.
 /// </remarks>
 internal sealed class LogTrimmer(
-    RaftEngineOptions options, RaftLog log, PublishedIndex published, StoredReplica stored, ReplicaSender sender)
+    RaftEngineOptions options, RaftLog log, PublishedIndex published, StoredReplica stored, LogRetention retention)
 {
     // Short, so that most entries are garbage before they reach the oldest generation.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
@@ -22,18 +21,13 @@ internal sealed class LogTrimmer(
     private long _bytesSinceCheckpoint;
     private bool _isFlushRequested;
 
-    // The commit index when this member started to send a snapshot; null while it sends none.
-    private RaftIndex? _commitAtTransfer;
-
     // What a witness keeps by choice, as for a learner, stays well below the size at which it warns.
-    private long UsualLimit => Math.Min(options.LogBytes, options.IsWitness ? options.WitnessLogBytes / 4 : long.MaxValue);
-
-    private long Limit => sender.IsInUse ? options.TransferLogBytes : UsualLimit;
+    private long Limit => Math.Min(options.LogBytes, options.IsWitness ? options.WitnessLogBytes / 4 : long.MaxValue);
 
     // A named store has a short log. Flushing a large replica that often would make RocksDB rewrite it again and again.
     private double CheckpointBytes => options.Host is not null && stored.Replica is { } replica
-        ? Math.Max(UsualLimit / 2, Math.Min(replica.Sizes.LiveBytes / 8, RaftEngineOptions.DefaultLogBytes / 2))
-        : UsualLimit / 2;
+        ? Math.Max(Limit / 2, Math.Min(replica.Sizes.LiveBytes / 8, RaftEngineOptions.DefaultLogBytes / 2))
+        : Limit / 2;
 
     public void RequestFlush()
     {
@@ -47,14 +41,13 @@ internal sealed class LogTrimmer(
         {
             await WaitForWork(stopping);
             await Task.Delay(Interval, CoarseClock.Instance, stopping);
-            CheckForCatchUp();
-            var applied = options.IsWitness ? RecordIndex.MaxValue : stored.Applied;
-            _bytesSinceCheckpoint += Trim(log, published.Publication, applied, Limit, options.IsWitness);
+            var mayRetain = log.SizeBytes > Limit || !retention.Entries.IsEmpty;
+            _bytesSinceCheckpoint += mayRetain ? await OnOwnThread(TrimAndRetain) : Trim(limit: long.MaxValue);
             if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > CheckpointBytes)
             {
                 // The replica has applied everything up to this base, so the flush covers it.
                 var trimmed = log.Base;
-                if (await Task.Factory.StartNew(TryFlush, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default))
+                if (await OnOwnThread(TryFlush))
                 {
                     _bytesSinceCheckpoint = 0;
                     await log.Checkpoint(trimmed).WaitAsync(stopping);
@@ -67,20 +60,24 @@ internal sealed class LogTrimmer(
     {
         var committed = log.NextCommit;
         var requested = _flushRequested.Next;
-        var hasWork = log.Base.Index < log.CommitIndex || sender.IsInUse || Volatile.Read(ref _isFlushRequested)
+        var hasWork = log.Base.Index < log.CommitIndex || !retention.Entries.IsEmpty || Volatile.Read(ref _isFlushRequested)
             || _bytesSinceCheckpoint > CheckpointBytes;
         return hasWork ? Task.CompletedTask : Task.WhenAny(committed, requested).WaitAsync(stopping);
     }
 
-    // The replicated index does not fall when a member is added, so only its progress since the transfer started includes the receiver.
-    private void CheckForCatchUp()
+    private static Task<T> OnOwnThread<T>(Func<T> work) =>
+        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    private long TrimAndRetain()
     {
-        _commitAtTransfer = sender.IsInUse ? _commitAtTransfer ?? log.CommitIndex : null;
-        if (new RaftIndex(published.Publication.ReplicatedIndex) > _commitAtTransfer && log.SizeBytes <= UsualLimit)
-        {
-            sender.OnAllCaughtUp();
-            _commitAtTransfer = null;
-        }
+        retention.Review(new RaftIndex(published.Publication.ReplicatedIndex));
+        return Trim(Limit);
+    }
+
+    private long Trim(long limit)
+    {
+        var applied = options.IsWitness ? RecordIndex.MaxValue : stored.Applied;
+        return Trim(log, published.Publication, applied, limit, options.IsWitness, retention.Add);
     }
 
     private bool TryFlush()
@@ -98,7 +95,10 @@ internal sealed class LogTrimmer(
     }
 
     /// <summary>Trims a log in memory, at most up to the applied record, and returns the bytes that it has discarded.</summary>
-    internal static long Trim(RaftLog log, Publication publication, RecordIndex applied, long limit, bool isWitness)
+    /// <param name="retain">Receives each of those entries that a member lacks, with the index and the term before it.</param>
+    internal static long Trim(
+        RaftLog log, Publication publication, RecordIndex applied, long limit, bool isWitness,
+        Action<RaftIndex, TermNumber, RaftEntry> retain)
     {
         var last = log.Base;
         var size = log.SizeBytes;
@@ -114,6 +114,7 @@ internal sealed class LogTrimmer(
 
         var summary = EntryPayload.SummaryOf(last);
         var index = last.Index;
+        var term = last.Term;
         var discarded = 0L;
         while (index < through && (index < replicated || size - discarded > limit))
         {
@@ -128,6 +129,12 @@ internal sealed class LogTrimmer(
                 break;
             }
 
+            if (index >= replicated)
+            {
+                retain(index, term, entry);
+            }
+
+            term = entry.Term;
             summary.LastRecord = lastRecord.Value;
             summary.Cluster = EntryPayload.StateOf(entry) ?? summary.Cluster;
             discarded += entry.SizeBytes;

@@ -15,14 +15,7 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
 
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, Transfer> _transfers = [];
-    private readonly LastSeen _used = new();
     private bool _isDisposed;
-
-    /// <summary>Whether a member is receiving a copy, or may still be catching up after one.</summary>
-    public bool IsInUse => _used.IsWithin(IdleTimeout);
-
-    /// <summary>Reports that the log continues from every member's, which holds until the next request for a chunk.</summary>
-    public void OnAllCaughtUp() => _used.Forget();
 
     /// <summary>Returns a chunk, or null if this member has no replica that is new enough, or no longer has the transfer.</summary>
     public Task<Chunk?> Read(ulong receiver, ChunkRequest request) =>
@@ -61,7 +54,6 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
                 transfer = _transfers[receiver] = new Transfer(request.TransferId, replica.View());
             }
 
-            _used.Mark();
             return transfer.Read(request.Number);
         }
     }

@@ -48,17 +48,42 @@ public sealed class RaftCatchUpTests : RaftTest
         Assert.DoesNotContain("Compacted to", lagging.Log, StringComparison.Ordinal);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
+    [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task One_snapshot_suffices_although_many_times_the_log_is_written_during_its_transfer(bool isNewMember)
+    public async Task A_member_of_a_large_store_catches_up_from_the_disk_of_the_next_leader()
+    {
+        var group = await Found(5, SmallLog);
+        var leader = await group.AwaitLeader(Generous, Cancellation);
+        var lagging = AnyBut(group, leader);
+        await WriteMebibytes(leader, "large", 150);
+        await AssertEqualReplicas(group.Servers);
+        await lagging.Kill(Cancellation);
+        await WriteMebibytes(leader, "missed", 40);
+        await leader.Kill(Cancellation);
+        var next = await group.AwaitLeader(Generous, Cancellation);
+        Task<double?> Retained() => RaftGroup.Metric(next, "granary_raft_retained_log_bytes", Cancellation);
+        await Eventually.Holds("the log is on disk", async () => await Retained() > 30 << 20, Generous, Cancellation);
+
+        await Task.WhenAll(lagging.StartAgain(Cancellation), leader.StartAgain(Cancellation));
+
+        await AssertEqualReplicas(group.Servers);
+        Assert.DoesNotContain("Receiving a snapshot", lagging.Log, StringComparison.Ordinal);
+        await Eventually.Holds("the disk space is released", async () => await Retained() == 0, Generous, Cancellation);
+    }
+
+    [Theory]
+    [InlineData(false, 64, 16)]
+    [InlineData(true, 64, 16)]
+    [InlineData(false, 160, 300)]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task One_snapshot_suffices_although_many_times_the_log_is_written_during_its_transfer(
+        bool isNewMember, int storeMebibytes, int writtenMebibytes)
     {
         var group = await Found(3, "--raft-log-bytes=200000");
         var leader = await group.AwaitLeader(Generous, Cancellation);
         var lagging = isNewMember ? group.PrepareReadReplica() : AnyBut(group, leader);
         await lagging.Kill(Cancellation);
-        await WriteMebibytes(leader, "large", 64);
+        await WriteMebibytes(leader, "large", storeMebibytes);
         var paused = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         lagging.OnLogLine = line =>
         {
@@ -71,7 +96,7 @@ public sealed class RaftCatchUpTests : RaftTest
 
         var starting = lagging.StartAgain(Cancellation);
         await paused.Task.WaitAsync(Generous, Cancellation);
-        await WriteMebibytes(leader, "meanwhile", 16);
+        await WriteMebibytes(leader, "meanwhile", writtenMebibytes);
         Signals.Send(lagging.ProcessId, Signals.Continue);
 
         await starting;

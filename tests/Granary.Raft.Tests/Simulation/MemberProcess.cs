@@ -50,6 +50,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
             HasLowElectionPriority = IsWitness,
         };
         Published = new PublishedIndex(Log);
+        Log.Retained = TemporaryEntries.Create();
         Node = await RaftNode.Start(Log, options, this, this, NullLogger.Instance, Crashed);
         _running = Task.WhenAll(Task.Run(Apply), Task.Run(Lead));
     }
@@ -85,7 +86,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 
             var record = entries.Take((int)(Applied - before.Index)).Max(static entry => EntryPayload.GroupOf(entry)?.Last)
                 ?? EntryPayload.LastRecordOf(before);
-            LogTrimmer.Trim(Log, Published.Publication, IsWitness ? RecordIndex.MaxValue : record, limit: 0, IsWitness);
+            LogTrimmer.Trim(Log, Published.Publication, IsWitness ? RecordIndex.MaxValue : record, limit: 0, IsWitness, Retain);
 
             // A later base may be that of a snapshot which has arrived meanwhile.
             var last = Log.Base;
@@ -156,6 +157,15 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 
         await Node.DisposeAsync();
         Log.Dispose();
+    }
+
+    private void Retain(RaftIndex previousIndex, TermNumber previousTerm, RaftEntry entry)
+    {
+        if (!Crashed.IsCancellationRequested)
+        {
+            Log.Retained!.Add(previousIndex, previousTerm, entry);
+            Log.Retained.Discard(replicated: 0, cluster.RetainedBytes);
+        }
     }
 
     private void Fetch(ulong source)

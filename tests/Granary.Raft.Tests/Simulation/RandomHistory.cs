@@ -19,6 +19,7 @@ internal sealed class RandomHistory(int seed) : IAsyncDisposable
         MaxBatchBytes = 4 * SimulatedCluster.PayloadBytes,
         IsPipelined = seed % 4 >= 2,
         Publishes = seed % 3 != 0,
+        RetainedBytes = seed % 5 * 200,
         Witness = seed % 3 == 2 ? 3UL : 0,
     };
 

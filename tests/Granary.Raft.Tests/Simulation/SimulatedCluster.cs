@@ -46,6 +46,9 @@ internal sealed class SimulatedCluster : IAsyncDisposable
     /// <summary>The founder that has no state machine; 0 for none. It requires <see cref="Publishes"/>.</summary>
     public ulong Witness { get; init; }
 
+    /// <summary>How much of the trimmed log each member keeps on disk. It requires <see cref="Publishes"/>.</summary>
+    public long RetainedBytes { get; set; }
+
     public Checker Checker { get; }
 
     public SimulatedNetwork Network { get; }

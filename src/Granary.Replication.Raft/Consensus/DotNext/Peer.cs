@@ -21,6 +21,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
     private (TermNumber Term, RaftIndex Index) _acknowledged;
 
     private long _roundEnd;
+    private CatchUpFeed? _catchUp;
 
     // Whether the voter's last response did not count toward the commit index.
     private volatile bool _isCatchingUp;
@@ -113,8 +114,9 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
     public async Task<Result<HeartbeatResult>> InstallSnapshotAsync(
         long term, IRaftLogEntry snapshot, long snapshotIndex, IDataTransferObject configuration, long configurationVersion, CancellationToken token)
     {
-        var response = await Send(
-            new RaftRequest.Snapshot(options.MemberId, new TermNumber(term), ((LibraryEntry)snapshot).Snapshot!), token);
+        var feed = _catchUp is { } running && running.Term.Value == term ? running : new CatchUpFeed(log, options, new TermNumber(term));
+        _catchUp = feed;
+        var response = await feed.Send(((LibraryEntry)snapshot).Snapshot!, request => Send(request, token));
         _isCatchingUp = true;
         return new() { Term = response.Term.Value, Value = ResultOf(response, snapshot.Term == term, isPartial: true) };
     }
