@@ -52,6 +52,15 @@ public static class Shop
 
     internal static void AddShopLifetime(this ISiloBuilder silo)
     {
+        if (Seconds("SHOP_PROBE_SECONDS") is { } probe)
+        {
+            silo.Configure<ClusterMembershipOptions>(membership =>
+            {
+                membership.ProbeTimeout = probe;
+                membership.IAmAliveTablePublishTimeout = TimeSpan.FromHours(1);
+            });
+        }
+
         if (Seconds("SHOP_SHUTDOWN_SECONDS") is { } timeout)
         {
             silo.Configure<HostOptions>(host => host.ShutdownTimeout = timeout);

@@ -42,6 +42,7 @@ internal sealed partial class ForeignSilos(
         {
             services.AddGrainService<SameStoreService>().AddSingleton<SameStoreService.Client>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ForeignSilos>();
+            ExitDetector.AddTo(services);
         }
     }
 
@@ -98,7 +99,8 @@ internal sealed partial class ForeignSilos(
         async Task<(SiloAddress Silo, SiloVerdict Verdict)> Examine(SiloAddress silo)
         {
             var origin = listed.Origins[silo];
-            var verdict = await inquiry.Run(silo, hasStartedHere: origin.Store == own.Store, cancellationToken);
+            var hasReplica = listed.SiloOfMember.ContainsValue(silo);
+            var verdict = await inquiry.Run(silo, hasStartedHere: origin.Store == own.Store, hasReplica, cancellationToken);
             if (verdict == SiloVerdict.Gone)
             {
                 // Without delay, because other starting silos may be waiting for it.

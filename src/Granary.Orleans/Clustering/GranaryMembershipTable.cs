@@ -48,7 +48,7 @@ internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<Clu
                 var row = _keys.Row(entry.SiloAddress);
                 await client.Txn()
                     .If(When.ModRevision(row) == ETags.Revision(etag))
-                    .Then(Op.Delete(row), Op.Delete(_keys.IsAlive(entry.SiloAddress)))
+                    .Then(Op.Delete(row), Op.Delete(_keys.IsAlive(entry.SiloAddress)), Op.Delete(_keys.Challenge(entry.SiloAddress)))
                     .CommitAsync(cancellationToken);
             }
         }

@@ -29,6 +29,9 @@ internal sealed class MembershipKeys(string clusterId)
     /// <summary>Holds the ID of the store in which a silo has started. Silos of earlier releases have none.</summary>
     public string Origin(SiloAddress silo) => $"{_prefix}origins/{silo.ToParsableString()}";
 
+    /// <summary>Exists from when another silo doubts that a silo runs, until that silo deletes it.</summary>
+    public string Challenge(SiloAddress silo) => $"{_prefix}challenges/{silo.ToParsableString()}";
+
     /// <summary>Returns the silo of an origin key, or null for any other key.</summary>
     public SiloAddress? OriginOf(Bytes key) => Silo(key, "origins/");
 

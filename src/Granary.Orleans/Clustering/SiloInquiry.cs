@@ -12,9 +12,11 @@ namespace Granary.Orleans.Clustering;
 /// <remarks>
 /// A silent silo that has started in a store with another ID is foreign, so a restore waits for no probes. A copied disk has the original's
 /// ID, so otherwise an active silo is asked until it responds or is dead. Orleans would wait for it just as long, and would then join it.
+/// Orleans waits longer than for its probes, in case this silo is the one that is cut off. A challenge through the store rules that out.
 /// </remarks>
 internal sealed partial class SiloInquiry(
     SameStoreService.Client others,
+    SiloChallenges challenges,
     IMembershipTable table,
     ILocalSiloDetails local,
     IOptions<ClusterMembershipOptions> options,
@@ -25,7 +27,13 @@ internal sealed partial class SiloInquiry(
 
     private readonly ClusterMembershipOptions _options = options.Value;
 
-    public async Task<SiloVerdict> Run(SiloAddress silo, bool hasStartedHere, CancellationToken cancellationToken)
+    /// <param name="silo">The listed silo.</param>
+    /// <param name="hasStartedHere">Whether it has started in a store with this one's ID.</param>
+    /// <param name="hasReplica">
+    /// Whether it is in the process of a member. If not, all silos may be starved while the store works, and this one must not end them.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the inquiry.</param>
+    public async Task<SiloVerdict> Run(SiloAddress silo, bool hasStartedHere, bool hasReplica, CancellationToken cancellationToken)
     {
         if (silo.Endpoint.Equals(local.SiloAddress.Endpoint))
         {
@@ -33,6 +41,7 @@ internal sealed partial class SiloInquiry(
         }
 
         var start = Stopwatch.GetTimestamp();
+        long? challenge = null;
         for (var attempt = 1; Stopwatch.GetElapsedTime(start) < _options.MaxJoinAttemptTime; attempt++)
         {
             var asking = Ask(silo, cancellationToken);
@@ -44,7 +53,8 @@ internal sealed partial class SiloInquiry(
             }
 
             var failure = asking.Exception?.InnerException;
-            var isRefused = attempt == 1 && failure is OrleansMessageRejectionException;
+            var isRejected = failure is OrleansMessageRejectionException;
+            var isRefused = attempt == 1 && isRejected;
             var hasMissedProbes = Stopwatch.GetElapsedTime(start) >= _options.ProbeTimeout * _options.NumMissedProbesLimit;
             if (failure is GranaryException)
             {
@@ -62,9 +72,17 @@ internal sealed partial class SiloInquiry(
             {
                 return row.Status == SiloStatus.Dead ? SiloVerdict.Gone : SiloVerdict.Unknown;
             }
-            else if (_options.LivenessEnabled && HasMissedHeartbeats(row) && (isRefused || hasMissedProbes))
+            else if (_options.LivenessEnabled)
             {
-                return SiloVerdict.Gone;
+                var isGone = (HasMissedHeartbeats(row) && (isRefused || hasMissedProbes))
+                    || (isRejected && await challenges.HasExited(silo, cancellationToken))
+                    || (hasMissedProbes && challenge is { } revision && await challenges.IsIgnored(silo, revision, cancellationToken));
+                if (isGone)
+                {
+                    return SiloVerdict.Gone;
+                }
+
+                challenge ??= hasReplica ? await challenges.Start(silo, cancellationToken) : null;
             }
 
             if (attempt == 2)

@@ -9,7 +9,11 @@ namespace Granary.Orleans.Clustering;
 /// <param name="StartTime">The time of the start.</param>
 internal sealed record SiloOrigin(string Store, DateTime StartTime)
 {
-    public static SiloOrigin Now(ulong store) => new(store.ToString("x", CultureInfo.InvariantCulture), DateTime.UtcNow);
+    /// <summary>Whether the silo responds to a <see cref="SiloChallenges">challenge</see>. Those of earlier releases do not.</summary>
+    public bool TakesChallenges { get; init; }
+
+    public static SiloOrigin Now(ulong store) =>
+        new(store.ToString("x", CultureInfo.InvariantCulture), DateTime.UtcNow) { TakesChallenges = true };
 
     public static SiloOrigin Decode(Bytes value) => JsonSerializer.Deserialize<SiloOrigin>(value.Span)!;
 

@@ -1,0 +1,112 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Clustering;
+
+/// <summary>Declares a silo dead as soon as its process is known to be gone, instead of after Orleans' probes.</summary>
+/// <remarks>Without the evidence of <see cref="SiloChallenges"/>, as for a frozen process or a lost machine, the probes decide.</remarks>
+internal sealed partial class ExitDetector(
+    ClosedConnections connections, SiloChallenges challenges, IClusterMembershipService membership, IMembershipTable table,
+    ILocalSiloDetails local, IOptions<ClusterMembershipOptions> options, IServiceProvider services, ILogger<ExitDetector> logger)
+    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+{
+    // A ping is lost if it is sent on the connection that is closing.
+    private const int MaxPings = 3;
+
+    private static readonly TimeSpan PingTimeout = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
+
+    private readonly CancellationTokenSource _stopping = new();
+
+    public static void AddTo(IServiceCollection services)
+    {
+        services.AddSingleton<SiloChallenges>().AddSingleton<ClosedConnections>();
+        services.AddSingleton<IConfigureOptions<SiloConnectionOptions>>(static all => all.GetRequiredService<ClosedConnections>());
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ExitDetector>();
+    }
+
+    // The silo responds to challenges for as long as its row is not dead.
+    public void Participate(ISiloLifecycle observer) =>
+        observer.Subscribe(nameof(ExitDetector), ServiceLifecycleStage.RuntimeStorageServices, Start, _ => _stopping.CancelAsync());
+
+    public void Dispose() => _stopping.Cancel();
+
+    [LoggerMessage(1, LogLevel.Warning, "Declaring the silo {Silo} dead: its port is closed, and it does not respond through the store.")]
+    private static partial void LogExited(ILogger logger, SiloAddress silo);
+
+    [LoggerMessage(2, LogLevel.Debug, "The early detection of dead silos has failed, and will continue: {Reason}")]
+    private static partial void LogFailed(ILogger logger, string reason);
+
+    private Task Start(CancellationToken cancellationToken)
+    {
+        // A clustering provider that was registered later replaces the table.
+        if (table is GranaryMembershipTable)
+        {
+            Repeat(stopping => challenges.Respond(local.SiloAddress, stopping));
+            Repeat(ExamineAfterNextClose);
+        }
+
+        return Task.CompletedTask;
+    }
+
+    private void Repeat(Func<CancellationToken, Task> step) => Task.Run(async () =>
+    {
+        while (!_stopping.IsCancellationRequested)
+        {
+            try
+            {
+                await step(_stopping.Token);
+            }
+            catch (Exception exception) when (!_stopping.IsCancellationRequested)
+            {
+                LogFailed(logger, exception.Message);
+            }
+
+            await Task.Delay(Pause, _stopping.Token);
+        }
+    }).Ignore();
+
+    // An inbound connection does not name its silo.
+    private async Task ExamineAfterNextClose(CancellationToken cancellationToken)
+    {
+        await connections.WaitForNext(cancellationToken);
+        var members = membership.CurrentSnapshot.Members;
+        if (options.Value.LivenessEnabled && members.GetValueOrDefault(local.SiloAddress)?.Status == SiloStatus.Active)
+        {
+            var others = members.Values.Where(member => member.Status != SiloStatus.Dead && !member.SiloAddress.Equals(local.SiloAddress));
+            await Task.WhenAll(others.Select(member => Examine(member.SiloAddress, cancellationToken)));
+        }
+    }
+
+    private async Task Examine(SiloAddress silo, CancellationToken cancellationToken)
+    {
+        if (await IsUnreachable(silo, cancellationToken) && await challenges.HasExited(silo, cancellationToken)
+            && membership.CurrentSnapshot.GetSiloStatus(silo) != SiloStatus.Dead)
+        {
+            LogExited(logger, silo);
+            await table.Retire(silo, local.SiloAddress, cancellationToken);
+        }
+    }
+
+    // Orleans must fail to connect too, because the application may have given it another transport than TCP.
+    private async Task<bool> IsUnreachable(SiloAddress silo, CancellationToken cancellationToken)
+    {
+        var other = services.GetRequiredService<SameStoreService.Client>().Of(silo);
+        for (var i = 0; i < MaxPings; i++)
+        {
+            Task ping = other.HasOriginOf(local.SiloAddress, CancellationToken.None);
+            ping.Ignore();
+            await ping.WaitAsync(PingTimeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (ping.IsCompleted)
+            {
+                return ping.Exception?.InnerException is OrleansMessageRejectionException;
+            }
+        }
+
+        return false;
+    }
+}
