@@ -10,4 +10,13 @@ public sealed record MemberLoad(
     [property: Id(0)] RequestSample[] Requests,
     [property: Id(1)] bool IsEstimate,
     [property: Id(2)] WatcherSample[] Watchers,
-    [property: Id(3)] long QuotaBytes = 0);
+    [property: Id(3)] long QuotaBytes = 0)
+{
+    /// <summary>The quota that the member's disk allows; 0 from a release that does not report it.</summary>
+    [Id(4)]
+    public long DiskQuotaBytes { get; init; }
+
+    /// <summary>Whether the member asks for the quota that all voters' disks allow.</summary>
+    [Id(5)]
+    public bool IsQuotaFromDisk { get; init; }
+}

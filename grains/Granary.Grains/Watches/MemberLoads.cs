@@ -20,7 +20,11 @@ public sealed class MemberLoads(
 
         // A call would activate the hub, which then checks every commit.
         var watchers = watchedPrefix is null || streams.Count == 0 ? [] : await grains.GetGrain<IWatchHubGrain>(silo.SiloAddress.ToParsableString()).Sample(watchedPrefix);
-        return new MemberLoad(samples, isEstimate, watchers, options.QuotaBytes);
+        return new MemberLoad(samples, isEstimate, watchers, options.QuotaBytes)
+        {
+            DiskQuotaBytes = options.DiskQuotaBytes,
+            IsQuotaFromDisk = options.IsQuotaFromDisk,
+        };
     }
 
     internal static WatcherSample[] Sample(IEnumerable<KeyRange> watched)

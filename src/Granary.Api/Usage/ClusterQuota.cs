@@ -1,5 +1,6 @@
 using Granary.Api.Membership;
 using Granary.Api.Routing;
+using Granary.Grains.KeyRanges;
 using Granary.Grains.Replication;
 using Granary.Replication;
 using Granary.Replication.Engines;
@@ -9,18 +10,19 @@ namespace Granary.Api.Usage;
 
 /// <summary>
 /// The storage quota that applies: the largest of the voters' quotas. The alarm stops the whole cluster, so one member with a smaller or a
-/// forgotten setting must not raise it.
+/// forgotten setting must not raise it. A voter without a setting may ask for what the smallest voter's disk allows.
 /// </summary>
 /// <remarks>A quota is fixed for the life of a process, so each silo is asked until it has responded once.</remarks>
-internal sealed class ClusterQuota(
-    ApiOptions options, IMembers members, LocalMember local, ILeadership leadership, OtherReplicas replicas) : BackgroundService
+internal sealed partial class ClusterQuota(
+    ApiOptions options, KeyRangeOptions own, IMembers members, LocalMember local, ILeadership leadership, OtherReplicas replicas,
+    ILogger<ClusterQuota> logger) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
 
     // By member ID. The quota of a member that is down still counts.
-    private readonly Dictionary<ulong, (string Silo, long Bytes)> _reported = [];
+    private readonly Dictionary<ulong, (string Silo, VoterQuota Quota)> _reported = [];
     private Task _asking = Task.CompletedTask;
 
     /// <summary>The quota; negative for none. Null at a learner that knows the quota of no voter.</summary>
@@ -28,19 +30,20 @@ internal sealed class ClusterQuota(
     {
         get
         {
-            long? largest = leadership.IsLearner ? null : options.StoreQuota?.Invoke() ?? options.QuotaBackendBytes;
+            var bytes = options.StoreQuota?.Invoke() ?? options.QuotaBackendBytes;
+            VoterQuota? combined = leadership.IsLearner ? null : new VoterQuota(bytes, own.DiskQuotaBytes, own.IsQuotaFromDisk);
             lock (_gate)
             {
                 foreach (var voter in OtherVoters)
                 {
-                    if (_reported.GetValueOrDefault(voter.Id).Bytes is not 0 and var bytes)
+                    if (_reported.GetValueOrDefault(voter.Id).Quota is { Bytes: not 0 } quota)
                     {
-                        largest = largest is { } other ? Larger(other, bytes) : bytes;
+                        combined = combined?.With(quota) ?? quota;
                     }
                 }
             }
 
-            return largest;
+            return combined?.EffectiveBytes;
         }
     }
 
@@ -79,16 +82,26 @@ internal sealed class ClusterQuota(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using var timer = new PeriodicTimer(Interval, CoarseClock.For(options.Time));
+        long? logged = null;
         while (options.StoreQuota is null && await timer.WaitForNextTickAsync(stoppingToken))
         {
             await AskUnknown().WaitAsync(stoppingToken);
+            if (own.IsQuotaFromDisk && Bytes is > 0 and var bytes && bytes != logged)
+            {
+                logged = bytes;
+                LogFromDisk(logger, (double)bytes / (1 << 30));
+            }
         }
     }
 
     // A witness has no silo. The cluster version is no guide, because it rises only some time after the last founder has started.
     private static bool CanReport(RegisteredMember voter) => voter.Silo.Length > 0 && voter.MaxVersion >= ClusterVersion.RangesAndLimits;
 
-    private static long Larger(long first, long second) => first < 0 || second < 0 ? -1 : Math.Max(first, second);
+    [LoggerMessage(
+        1,
+        LogLevel.Information,
+        "The store's quota is {Gibibytes:0.#} GiB. Without Granary:QuotaBackendBytes, it follows the smallest member's disk.")]
+    private static partial void LogFromDisk(ILogger logger, double gibibytes);
 
     // Asks the voters whose current process has not reported its quota. A voter that is down delays that by a second.
     private Task AskUnknown()
@@ -114,7 +127,7 @@ internal sealed class ClusterQuota(
         {
             lock (_gate)
             {
-                _reported[voter.Id] = (voter.Silo, load.QuotaBytes);
+                _reported[voter.Id] = (voter.Silo, new VoterQuota(load.QuotaBytes, load.DiskQuotaBytes, load.IsQuotaFromDisk));
             }
         }
     }

@@ -152,7 +152,13 @@ internal sealed class Deployment : IDisposable
 
         try
         {
-            return SettingsSection.Parse(flags) with { HasPrivateClientUrl = !hasClientUrl && !flags.ContainsKey("host-whitelist") };
+            return SettingsSection.Parse(flags) with
+            {
+                HasPrivateClientUrl = !hasClientUrl && !flags.ContainsKey("host-whitelist"),
+
+                // A database's capacity is unknown.
+                IsQuotaFromDisk = !flags.ContainsKey("quota-backend-bytes") && !isInMemory && !Has(flags, "engine", "postgres"),
+            };
         }
         catch (OrleansConfigurationException)
         {

@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Hosting.Data;
 
 namespace Granary.Application.Tests.Web;
 
@@ -27,6 +28,26 @@ public sealed class QuotaTests : WebTest
 
         await Assert.ThrowsAsync<CompactedException>(() => StoreOf(app).RangeAsync("key", first, Cancellation));
         await Ship(app, "1");
+    }
+
+    [Theory]
+    [InlineData(400, 300, 0, 100)]
+    [InlineData(400, 20, 30, 40)]
+    public void A_disk_allows_a_quarter_of_itself_unless_other_files_fill_it(long disk, long free, long own, long expected) =>
+        Assert.Equal(expected, DiskQuota.Of(disk, free, own));
+
+    [Fact]
+    public async Task Without_a_setting_the_quota_follows_the_disk()
+    {
+        var app = await Start();
+
+        var quota = (await StoreOf(app).GetStatusAsync(Cancellation)).QuotaBytes;
+
+        // Other tests change the free space meanwhile.
+        var expected = Math.Max(2L << 30, DiskQuota.Measure(ContentRoot));
+        Assert.InRange(quota, expected * 0.8, expected * 1.2);
+        Task<bool> IsLogged() => Task.FromResult(Log.CountOf("The store's quota is") == 1);
+        await Eventually.Holds("the quota is logged", IsLogged, Generous, Cancellation);
     }
 
     [Theory]
