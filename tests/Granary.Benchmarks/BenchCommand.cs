@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
+using Granary.Benchmarks.Applications;
 using Granary.Benchmarks.Load;
 using Granary.Benchmarks.Stores;
 using Granary.Benchmarks.Streams;
@@ -47,6 +48,8 @@ internal static class BenchCommand
         CompareCommand.CreateInProcess(),
         CompareCommand.CreateOrleans(),
         CompareCommand.CreateQueues(),
+        ApplicationCommands.CreateGrains(),
+        ApplicationCommands.CreateRecovery(),
         StoresCommand.Create(),
         StreamsCommand.Create(),
         TestServerCommand.Create(),

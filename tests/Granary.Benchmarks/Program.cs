@@ -1,10 +1,16 @@
 using System.CommandLine;
 using Granary.Benchmarks;
+using Granary.Benchmarks.Applications;
 using Granary.Benchmarks.Streams;
 
 if (args is ["serve", ..])
 {
     return await EmbeddedServer.Serve(args);
+}
+
+if (args is ["instance", .. var settings])
+{
+    return await CounterApplication.Run(settings);
 }
 
 // After Ctrl-C, the default of two seconds is too short to stop the servers and delete a large store.
