@@ -5,6 +5,7 @@ using Granary.Streams;
 using Granary.WebConsole.GrainDashboard;
 using Orleans.Configuration;
 using Orleans.Dashboard;
+using Orleans.Serialization.Configuration;
 using Orleans.Storage;
 using Orleans.Streams;
 
@@ -27,6 +28,10 @@ internal static class GrainSeparation
     {
         silo.LeaveOutGrainsOfNoDashboard();
         RemoveGrains(silo, OfStore.Contains);
+
+        // Orleans' dashboard lists these classes, and not the silo's.
+        silo.Services.PostConfigure<TypeManifestOptions>(
+            static types => types.InterfaceImplementations.RemoveWhere(static grain => OfStore.Contains(grain.Assembly)));
     }
 
     public static void KeepStore(ISiloBuilder silo) =>

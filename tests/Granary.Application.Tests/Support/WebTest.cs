@@ -79,6 +79,7 @@ public abstract class WebTest : IAsyncDisposable
             app.MapPrometheusScrapingEndpoint();
         }
 
+        MapMore(app);
         app.MapGet("/add", () => Cart(app, "web").Add());
         app.MapGet("/lock", (CancellationToken aborted) => GrainsOf(app).GetGrain<IProbeGrain>("web").TakeLock(aborted));
         try
@@ -93,6 +94,11 @@ public abstract class WebTest : IAsyncDisposable
 
         _apps.Add(app);
         return app;
+    }
+
+    /// <summary>Adds the endpoints that only one class of tests needs.</summary>
+    protected virtual void MapMore(WebApplication app)
+    {
     }
 
     protected async Task Stop(WebApplication app)
