@@ -10,7 +10,9 @@ public sealed class LooksTests(Browser browser) : ConsoleTest(browser)
     [
         ("#/keys", "app/"), ("#/keys?prefix=app/&key=app/color", "blue"), ("#/live?prefix=app/", "watching"), ("#/leases", "Granted"), ("#/locks?name=app", "since revision"),
         ("#/cluster", "Applied index"), ("#/charts", "p99"), ("#/access", "Roles"), ("#/usage", "Bounds"),
-        ("#/streams", "No running member"),
+        ("#/streams", "No running member"), ("#/application", "Not an entry"),
+        ("#/application?queue=orleans/s/queues/q/0/", "Not an entry"),
+        ("#/application?states=orleans/s/storage/Default/state/cart/&key=orleans/s/storage/Default/state/cart/1/state", "was created"),
     ];
 
     [Theory]
@@ -52,5 +54,9 @@ public sealed class LooksTests(Browser browser) : ConsoleTest(browser)
     {
         var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Cancellation);
         await Client.PutAsync("app/color", """{"color":"blue"}""", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
+        await Put(
+            ("orleans/s/storage/Default/state/cart/1/state", "{}"), ("orleans/s/reminders/0/cart%2F1/expiry", "{}"),
+            ("orleans/s/membership/silos/127.0.0.1:1@1", """{"Status":3}"""), ("orleans/s/queues/q/0/1", ""),
+            ("orleans/s/queues/q/dead/1", ""));
     }
 }

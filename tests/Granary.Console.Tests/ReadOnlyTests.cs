@@ -7,13 +7,17 @@ public sealed class ReadOnlyTests(Browser browser) : ConsoleTest(browser)
     private protected override string[] Flags => ["--engine", "memory", "--console-read-only"];
 
     private static readonly (string View, string Shown)[] Views =
-        [("#/keys?key=k", "Modified at"), ("#/leases", "Granted"), ("#/cluster", "Applied index"), ("#/access", "There are no users."), ("#/usage", "all keys")];
+    [
+        ("#/keys?key=k", "Modified at"), ("#/leases", "Granted"), ("#/cluster", "Applied index"), ("#/access", "There are no users."),
+        ("#/usage", "all keys"), ("#/application", "Not an entry"),
+    ];
 
     [Fact]
     public async Task Nothing_that_writes_is_offered()
     {
         var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Cancellation);
         await Client.PutAsync("k", "v", new PutOptions { LeaseId = lease.Id }, cancellationToken: Cancellation);
+        await Put(("orleans/s/queues/q/dead/1", ""));
         var page = await Open("");
         foreach (var (view, shown) in Views)
         {

@@ -3,6 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { AccessView } from './access/AccessView';
 import { SignInDialog } from './access/SignInDialog';
 import { audience, isLost, session, settings, signOut } from './api/client';
+import { ApplicationView } from './application/ApplicationView';
 import { ChartsView } from './charts/ChartsView';
 import { ClusterView } from './cluster/ClusterView';
 import { ServerHealth } from './cluster/Health';
@@ -34,6 +35,7 @@ const shown: Record<View, Shown> = {
   usage: { title: 'Usage', component: UsageView },
   streams: { title: 'Streams', component: StreamsView },
   stores: { title: 'Stores', component: StoresView },
+  application: { title: 'Application', component: ApplicationView },
 };
 
 // A named store has no grains of applications, and manages no stores.
@@ -63,6 +65,8 @@ export function App() {
         setHelping(true);
       } else if (event.key === '/') {
         search();
+      } else if (event.key === 'a') {
+        go('application');
       } else if (numbered) {
         go(numbered);
       } else {

@@ -11,15 +11,27 @@ const page = 20;
 const mostCompared = 200_000;
 const mostLines = 3000;
 
+/** It has a size if its value is only a part. */
+type Version = KeyValue & { size?: number };
+
+/** Returns what to show of a version, as of a revision at which it was current. */
+type Resolve = (version: KeyValue, revision: string, signal: AbortSignal) => Promise<Version>;
+
+interface HistoryPaneProps {
+  newest: Version;
+  onRevision: (revision: string) => void;
+  resolve?: Resolve;
+}
+
 interface Walk {
-  versions: KeyValue[];
+  versions: Version[];
   /** Why it ends where it does; null while there may be more. */
   end: string | null;
   error: Error | null;
 }
 
 // One step back: what the key was right before it was written.
-async function walk(from: KeyValue, signal: AbortSignal): Promise<{ older: KeyValue[]; end: string | null }> {
+async function walk(from: KeyValue, signal: AbortSignal, resolve?: Resolve): Promise<{ older: KeyValue[]; end: string | null }> {
   const older: KeyValue[] = [];
   let last = from;
   while (older.length < page) {
@@ -27,11 +39,12 @@ async function walk(from: KeyValue, signal: AbortSignal): Promise<{ older: KeyVa
       return { older, end: `The key was created at revision ${last.createRevision}.` };
     }
     try {
-      const { pair } = await get(last.key, String(BigInt(last.modRevision) - 1n), signal);
+      const revision = String(BigInt(last.modRevision) - 1n);
+      const { pair } = await get(last.key, revision, signal);
       if (!pair) {
         return { older, end: 'There are no earlier versions.' };
       }
-      older.push(pair);
+      older.push(resolve ? await resolve(pair, revision, signal) : pair);
       last = pair;
     } catch (error) {
       if (error instanceof ApiError && error.isCompacted) {
@@ -44,14 +57,14 @@ async function walk(from: KeyValue, signal: AbortSignal): Promise<{ older: KeyVa
 }
 
 /** The values that a key has had since it was created, as far as they are not compacted, and what changed from one to another. */
-export function HistoryPane({ newest, onRevision }: { newest: KeyValue; onRevision: (revision: string) => void }) {
+export function HistoryPane({ newest, onRevision, resolve }: HistoryPaneProps) {
   const [{ versions, end, error }, setWalk] = useState<Walk>({ versions: [newest], end: null, error: null });
   const [asked, setAsked] = useState(0);
   const [shown, setShown] = useState(0);
   const [against, setAgainst] = useState<number | null>(null);
   useEffect(() => {
     const controller = new AbortController();
-    walk(versions.at(-1)!, controller.signal).then(
+    walk(versions.at(-1)!, controller.signal, resolve).then(
       ({ older, end: found }) => controller.signal.aborted || setWalk((before) => ({ versions: [...before.versions, ...older], end: found, error: null })),
       (failure: Error) => controller.signal.aborted || setWalk((before) => ({ ...before, error: failure })),
     );
@@ -67,7 +80,7 @@ export function HistoryPane({ newest, onRevision }: { newest: KeyValue; onRevisi
             <button type="button" aria-pressed={index === shown} onClick={() => setShown(index)}>
               <span>revision {version.modRevision}</span>
               <span class="quiet">
-                version {version.version}, {bytes(version.value.length)}
+                version {version.version}, {bytes(version.size ?? version.value.length)}
               </span>
             </button>
           </li>

@@ -6,6 +6,7 @@ import { Confirm, Failure } from '../ui/Dialog';
 import { duration, number } from '../ui/format';
 import { PageHead } from '../ui/PageHead';
 import { perform } from '../ui/perform';
+import { link } from '../ui/route';
 import { useStore } from '../ui/store';
 import { useReport } from '../usage/api';
 import { Figure, Figures } from '../usage/Figures';
@@ -47,7 +48,10 @@ export function StreamsView() {
           <input value={prefix} onInput={(event) => setPrefix(event.currentTarget.value)} />
         </label>
       </PageHead>
-      <p class="quiet">The durable subscriptions of grains, failing ones first. The lag counts the revisions of all keys.</p>
+      <p class="quiet">
+        The durable subscriptions of grains to keys, failing ones first. The lag counts the revisions of all keys. Queue streams have{' '}
+        <a href={link('application')}>their backlog and dead letters</a> in the Application view.
+      </p>
       <Failure error={error} />
       {value?.missing_members && (
         <p role="alert">

@@ -5,6 +5,7 @@ const keys: [string, string][] = [
   ['?', 'Show this help'],
   ['1 … 8', 'Keys, Live, Leases, Locks, Cluster, Charts, Access, Usage'],
   ['9 0', 'In the default store: Streams, Stores'],
+  ['a', 'Application'],
   ['↑ ↓', 'In the tree: previous or next row'],
   ['→', 'Expand a folder, or move to its first child'],
   ['←', 'Collapse a folder, or move to its parent'],

@@ -1,6 +1,8 @@
 import { Store } from './store';
 
-export const views = ['keys', 'live', 'leases', 'locks', 'cluster', 'charts', 'access', 'usage', 'streams', 'stores'] as const;
+export const views = [
+  'keys', 'live', 'leases', 'locks', 'cluster', 'charts', 'access', 'usage', 'streams', 'stores', 'application',
+] as const;
 export type View = (typeof views)[number];
 export type Params = Record<string, string | null | undefined>;
 

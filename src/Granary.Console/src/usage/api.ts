@@ -72,9 +72,12 @@ export interface LimitStatus {
 
 const refreshInterval = 5000;
 
-/** Loads a report, and reloads it some seconds after each response while the page is visible. An error ends that until the next reload. */
-export function useReport<T>(path: string, request: object, refreshes: number): Loaded<T> {
-  const loaded = useLoad((signal) => call<T>(`/v3/granary/${path}`, request, signal), [JSON.stringify(request)], refreshes);
+/** Loads a report, and keeps it current. */
+export const useReport = <T>(path: string, request: object, refreshes: number): Loaded<T> =>
+  useCurrent(useLoad((signal) => call<T>(`/v3/granary/${path}`, request, signal), [JSON.stringify(request)], refreshes));
+
+/** Reloads some seconds after each response while the page is visible. An error ends that until the next reload. */
+export function useCurrent<T>(loaded: Loaded<T>): Loaded<T> {
   useEffect(() => {
     if (loaded.isLoading || loaded.error) {
       return undefined;

@@ -1,0 +1,94 @@
+import { useState } from 'preact/hooks';
+import { readableSpans } from '../access/permissions';
+import { parse, show, type Bytes } from '../api/bytes';
+import { session } from '../api/client';
+import type { Span } from '../api/spans';
+import { Failure } from '../ui/Dialog';
+import { useLoad } from '../ui/load';
+import { PageHead } from '../ui/PageHead';
+import { go, link } from '../ui/route';
+import { DeadLetters } from './DeadLetters';
+import { Grains } from './Grains';
+import { GrainTypes } from './GrainTypes';
+import { nameOf, root } from './names';
+import { QueueEntries, Queues } from './Queues';
+import { foldersOf, maxFolders, type Source } from './reading';
+import { Reminders } from './Reminders';
+import { Silos } from './Silos';
+
+interface Applications {
+  readable: Span[];
+  /** The folders of the ServiceIds and of the ClusterIds. One folder can be both. */
+  services: Bytes[];
+  clusters: Bytes[];
+  isComplete: boolean;
+}
+
+/** An Orleans application, as the keys of its providers describe it. No silo is called, so the store can be a separate one. */
+export function ApplicationView({ params }: { params: URLSearchParams }) {
+  const [refreshes, setRefreshes] = useState(0);
+  const { value, error } = useLoad(discover, [], refreshes);
+  const [states, queue, key, wanted] = ['states', 'queue', 'key', 'service'].map((name) => parse(params.get(name) ?? ''));
+  const named = states || queue || wanted || '';
+  const service = value?.services.find((folder) => named.startsWith(folder)) ?? value?.services[0] ?? root;
+  const source = value && { service, readable: value.readable, refreshes };
+  const refresh = (): void => setRefreshes((count) => count + 1);
+  return (
+    <div class="page">
+      <PageHead title="Application" onRefresh={refresh}>
+        {value && value.services.length > 0 && (
+          <select aria-label="Service" value={show(service)} onChange={(event) => showService(event.currentTarget.value)}>
+            {value.services.map((folder) => (
+              <option key={folder} value={show(folder)}>
+                {nameOf(folder)}
+              </option>
+            ))}
+          </select>
+        )}
+        {(states || queue) && <a href={link('application', { service: show(service) })}>Overview</a>}
+      </PageHead>
+      <Failure error={error} />
+      {value && !value.isComplete && <p class="notice">Only the first {maxFolders} folders below {root} are read.</p>}
+      {source && states && <Grains key={states} source={source} folder={states} selected={key || null} />}
+      {source && !states && queue && <QueueEntries key={queue} source={source} folder={queue} />}
+      {source && !states && !queue && <Overview key={service} source={source} applications={value} onChanged={refresh} />}
+    </div>
+  );
+}
+
+const showService = (service: string): void => go('application', { service });
+
+function Overview({ source, applications, onChanged }: { source: Source; applications: Applications; onChanged: () => void }) {
+  const { value, error } = useLoad((signal) => foldersOf(`${source.service}queues/`, source.readable, signal), [], source.refreshes);
+  const { services, clusters } = applications;
+  if (services.length + clusters.length === 0) {
+    return <p class="empty">No Orleans application has keys that you may read. Its providers store them below {root}.</p>;
+  }
+  return (
+    <>
+      <Silos source={source} clusters={clusters} />
+      <div class="halves">
+        <GrainTypes source={source} />
+        <Reminders source={source} />
+      </div>
+      <Failure error={error} />
+      {value && <Queues source={source} providers={value} />}
+      {value?.map((provider) => (
+        <DeadLetters key={provider} source={source} provider={provider} onChanged={onChanged} />
+      ))}
+    </>
+  );
+}
+
+async function discover(signal: AbortSignal): Promise<Applications> {
+  const readable = await readableSpans(session.value.user);
+  const folders = await foldersOf(root, readable, signal);
+  const parts = (await Promise.all(folders.map((folder) => foldersOf(folder, readable, signal)))).flat();
+  const having = (...names: string[]): Bytes[] => folders.filter((folder) => names.some((name) => parts.includes(`${folder}${name}/`)));
+  return {
+    readable,
+    services: having('storage', 'reminders', 'queues'),
+    clusters: having('membership'),
+    isComplete: folders.length < maxFolders,
+  };
+}

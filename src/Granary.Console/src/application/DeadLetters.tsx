@@ -1,0 +1,98 @@
+import { useState } from 'preact/hooks';
+import type { Bytes } from '../api/bytes';
+import { settings } from '../api/client';
+import { deleteIfUnchanged } from '../api/keys';
+import { announce } from '../ui/Announcer';
+import { Confirm } from '../ui/Dialog';
+import { useStore } from '../ui/store';
+import { Figures } from '../usage/Figures';
+import { entriesOf, type Entry } from './entries';
+import { EntryCells } from './EntryCells';
+import { nameOf } from './names';
+import { Pages } from './Pages';
+import type { Source } from './reading';
+import { redeliver } from './redelivery';
+import { Time } from './Time';
+
+const pageSize = 10;
+
+type Action = 'Deliver again' | 'Delete';
+
+/** The dead letters of one stream provider, in the order of their publication. */
+export function DeadLetters({ source, provider, onChanged }: { source: Source; provider: Bytes; onChanged: () => void }) {
+  const [asked, setAsked] = useState<{ action: Action; letter: Entry } | null>(null);
+  const { readOnly } = useStore(settings);
+  const label = `Dead letters of ${nameOf(provider)}`;
+  const run = async (action: Action, letter: Entry): Promise<void> => {
+    await (action === 'Delete' ? remove(letter) : redeliver(provider, letter));
+    announce(action === 'Delete' ? 'Dead letter deleted' : 'Dead letter returned to its queue');
+    onChanged();
+  };
+  return (
+    <section aria-label={label}>
+      <h3>
+        Dead letters of <bdi>{nameOf(provider)}</bdi>
+      </h3>
+      <Pages source={source} prefix={`${provider}dead/`} size={pageSize} load={entriesOf} empty="There are no dead letters.">
+        {(letters) => (
+          <Figures label={label} texts={['Stream', 'Items', 'Exception']} figures={['Failed']} hasActions={!readOnly}>
+            {letters.map((letter) => (
+              <Row key={letter.stored.key} letter={letter} onAsk={readOnly ? null : (action) => setAsked({ action, letter })} />
+            ))}
+          </Figures>
+        )}
+      </Pages>
+      {asked && (
+        <Confirm
+          title={asked.action === 'Delete' ? 'Delete this dead letter?' : 'Deliver this dead letter again?'}
+          action={asked.action}
+          onClose={() => setAsked(null)}
+          onConfirm={() => run(asked.action, asked.letter)}
+        >
+          {asked.action === 'Delete' ? 'Its subscriber will never get these items of ' : 'Its subscriber gets it after the other items of '}
+          <bdi>{asked.letter.stream?.name ?? 'its stream'}</bdi>.
+        </Confirm>
+      )}
+    </section>
+  );
+}
+
+const Row = ({ letter, onAsk }: { letter: Entry; onAsk: ((action: Action) => void) | null }) => (
+  <tr>
+    <EntryCells entry={letter} />
+    <td class="wrapping">
+      {letter.error === null ? (
+        <span class="quiet">Not recorded</span>
+      ) : (
+        <details class="exception">
+          <summary>
+            <bdi>{letter.error.split('\n')[0]}</bdi>
+          </summary>
+          <pre class="value" dir="ltr">
+            {letter.error}
+          </pre>
+        </details>
+      )}
+    </td>
+    <td class="figure">
+      <Time at={letter.failedAt} />
+    </td>
+    {onAsk && (
+      <td class="figure">
+        <button type="button" class="small" onClick={() => onAsk('Deliver again')}>
+          Deliver again
+        </button>{' '}
+        <button type="button" class="small danger" onClick={() => onAsk('Delete')}>
+          Delete
+        </button>
+      </td>
+    )}
+  </tr>
+);
+
+async function remove({ stored }: Entry): Promise<void> {
+  const outcome = await deleteIfUnchanged(stored.key, stored.modRevision);
+  if (!outcome.isDone) {
+    throw new Error('Another client has redelivered, changed or deleted this letter. Refresh the list.');
+  }
+}

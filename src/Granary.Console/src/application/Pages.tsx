@@ -1,0 +1,48 @@
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Bytes } from '../api/bytes';
+import { Failure } from '../ui/Dialog';
+import { plural } from '../ui/format';
+import { useLoad } from '../ui/load';
+import { listKeys, type Listing, type Source } from './reading';
+
+interface PagesProps<T> extends Pick<Listing, 'prefix' | 'size'> {
+  source: Source;
+  matches?: Listing['matches'];
+  load: (keys: Bytes[], signal: AbortSignal) => Promise<T[]>;
+  /** The sentence for a list without rows. */
+  empty: string;
+  children: (rows: T[]) => ComponentChildren;
+}
+
+/** The keys with a prefix, one page at a time. Give it a new key when its prefix or its filter changes. */
+export function Pages<T>({ source, prefix, size, matches = () => true, load, empty, children }: PagesProps<T>) {
+  const [starts, setStarts] = useState<Bytes[]>([]);
+  const [examined, setExamined] = useState(0);
+  const from = starts.at(-1) ?? null;
+  const loadPage = async (signal: AbortSignal) => {
+    const page = await listKeys({ prefix, from, size, matches, onProgress: setExamined }, source.readable, signal);
+    return { ...page, rows: await load(page.keys, signal) };
+  };
+  const { value, error } = useLoad(loadPage, [from], source.refreshes);
+  const next = value?.next ?? null;
+  const progress = examined > size + 1 ? `Searching: ${plural(examined, 'key')} read…` : 'Loading…';
+  return (
+    <>
+      <Failure error={error} />
+      {!value && !error && <output class="quiet">{progress}</output>}
+      {value && value.rows.length > 0 && children(value.rows)}
+      {value?.rows.length === 0 && <p class="quiet">{next === null ? empty : `No match in these ${plural(value.examined, 'key')}.`}</p>}
+      {(from !== null || next !== null) && (
+        <div class="bar">
+          <button type="button" class="small" disabled={from === null} onClick={() => setStarts(starts.slice(0, -1))}>
+            Previous page
+          </button>
+          <button type="button" class="small" disabled={next === null} onClick={() => next !== null && setStarts([...starts, next])}>
+            Next page
+          </button>
+        </div>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,98 @@
+import { show, type Bytes } from '../api/bytes';
+import { range, type KeyValue } from '../api/keys';
+import { common, isEmpty, prefixSpan, rangeOf, type Span } from '../api/spans';
+import { Failure } from '../ui/Dialog';
+import { number, plural } from '../ui/format';
+import { useLoad } from '../ui/load';
+import { useCurrent } from '../usage/api';
+import { Figures } from '../usage/Figures';
+import { nameOf } from './names';
+import { membersOf, timeOf, type Source } from './reading';
+import { Time } from './Time';
+
+// Orleans' SiloStatus, by its number.
+const statuses = ['None', 'Created', 'Joining', 'Active', 'Shutting down', 'Stopping', 'Dead'];
+const maxRows = 2000;
+
+interface Silo {
+  key: Bytes;
+  cluster: string;
+  address: string;
+  name: string;
+  status: string;
+  startedAt: number;
+  aliveAt: number;
+}
+
+/** The silos of all clusters, because the keys do not say which ServiceId a cluster has. */
+export function Silos({ source, clusters }: { source: Source; clusters: Bytes[] }) {
+  const load = async (signal: AbortSignal) => Promise.all(clusters.map((cluster) => silosOf(cluster, source.readable, signal)));
+  const { value, error } = useCurrent(useLoad(load, [clusters.join('\n')], source.refreshes));
+  const silos = value?.flat() ?? [];
+  const running = silos.filter(({ status }) => status !== 'Dead').toSorted((one, other) => one.name.localeCompare(other.name));
+  return (
+    <section aria-labelledby="silos">
+      <h3 id="silos">Silos</h3>
+      <Failure error={error} />
+      {value && running.length === 0 && <p class="quiet">No running silo has its membership in this store.</p>}
+      {running.length > 0 && (
+        <Figures label="Silos" texts={['Silo', 'Address', 'Cluster', 'Status', 'Started', 'Last heartbeat']} figures={[]}>
+          {running.map((silo) => (
+            <Row key={silo.key} silo={silo} />
+          ))}
+        </Figures>
+      )}
+      {silos.length > running.length && <p class="quiet">Not shown: {plural(silos.length - running.length, 'dead silo')}.</p>}
+      {value?.some((rows) => rows.length >= maxRows) && <p class="notice">Only {number(maxRows)} silos of a cluster are read.</p>}
+    </section>
+  );
+}
+
+const Row = ({ silo }: { silo: Silo }) => (
+  <tr>
+    <th scope="row">
+      <bdi>{silo.name}</bdi>
+    </th>
+    <td>
+      <bdi>{silo.address}</bdi>
+    </td>
+    <td>
+      <bdi>{silo.cluster}</bdi>
+    </td>
+    <td>
+      <span class={silo.status === 'Active' ? 'badge good' : 'badge'}>{silo.status}</span>
+    </td>
+    <td>
+      <Time at={silo.startedAt} />
+    </td>
+    <td>
+      <Time at={silo.aliveAt} />
+    </td>
+  </tr>
+);
+
+async function silosOf(cluster: Bytes, readable: Span[], signal: AbortSignal): Promise<Silo[]> {
+  const rowPrefix = `${cluster}membership/silos/`;
+  const alivePrefix = `${cluster}membership/alive/`;
+  const [rows, heartbeats] = await Promise.all([read(rowPrefix, readable, signal), read(alivePrefix, readable, signal)]);
+  const aliveAt = new Map(heartbeats.map(({ key, value }) => [key.slice(alivePrefix.length), timeOf(value)]));
+  return rows.map(({ key, value }) => {
+    const address = key.slice(rowPrefix.length);
+    const row = membersOf(value);
+    return {
+      key,
+      cluster: nameOf(cluster),
+      address: show(address.replace(/@\d+$/, '')),
+      name: typeof row['SiloName'] === 'string' ? row['SiloName'] : '–',
+      status: statuses[Number(row['Status'])] ?? 'Unknown',
+      startedAt: timeOf(row['StartTime']),
+      aliveAt: Math.max(timeOf(row['IsAliveAt']), aliveAt.get(address) || 0),
+    };
+  });
+}
+
+async function read(prefix: Bytes, readable: Span[], signal: AbortSignal): Promise<KeyValue[]> {
+  const spans = readable.map((span) => common(span, prefixSpan(prefix))).filter((span) => !isEmpty(span));
+  const pages = await Promise.all(spans.map((span) => range(rangeOf(span), { limit: maxRows, signal })));
+  return pages.flatMap(({ pairs }) => pairs);
+}

@@ -1,0 +1,133 @@
+import type { Bytes } from '../api/bytes';
+
+/** A value in the binary format of Orleans' serializer. Its fields have numbers, and it names its type only if that is not implied. */
+export interface Field {
+  id: number;
+  /** A name, or the number of a type that Orleans knows; null if it is implied. */
+  type: Bytes | number | null;
+  kind: 'varint' | 'fixed' | 'bytes' | 'object' | 'reference';
+  number: bigint;
+  bytes: Bytes;
+  fields: Field[];
+}
+
+const maxDepth = 64;
+const endOfObject = 0xe0;
+const endOfBaseFields = 0xe8;
+
+/** Returns null for a value in another format. */
+export function decode(value: Bytes): Field | null {
+  try {
+    const reader = new Reader(value);
+    return reader.field(reader.byte(), 0, 0);
+  } catch (error) {
+    if (error instanceof RangeError) {
+      return null;
+    }
+    throw error;
+  }
+}
+
+export const fieldOf = (object: Field | null | undefined, id: number): Field | undefined => object?.fields.find((one) => one.id === id);
+
+/** An array's first field is its length. */
+export const elementsOf = (array: Field | null | undefined): Field[] => array?.fields.filter(({ id }) => id === 1) ?? [];
+
+/** The value of a field of a signed type with that many bits. */
+export const signed = ({ kind, number }: Field, bits: number): bigint =>
+  kind === 'varint' ? (number >> 1n) ^ -(number & 1n) : BigInt.asIntN(bits, number);
+
+class Reader {
+  private at = 0;
+  private readonly types: Bytes[] = [];
+
+  constructor(private readonly value: Bytes) {}
+
+  byte(): number {
+    return this.take(1).charCodeAt(0);
+  }
+
+  // A tag has three bits for the kind, two for the form of the type, and three for the distance from the previous field's number.
+  field(tag: number, previousId: number, depth: number): Field {
+    const id = previousId + ((tag & 7) === 7 ? Number(this.varint()) : tag & 7);
+    const field: Field = { id, type: this.type((tag >> 3) & 3), kind: 'object', number: 0n, bytes: '', fields: [] };
+    switch (tag >> 5) {
+      case 0:
+        return { ...field, kind: 'varint', number: this.varint() };
+      case 1:
+        return { ...field, fields: this.fields(depth + 1) };
+      case 2:
+        return { ...field, kind: 'bytes', bytes: this.take(Number(this.varint())) };
+      case 3:
+        return { ...field, kind: 'fixed', number: this.littleEndian(4) };
+      case 4:
+        return { ...field, kind: 'fixed', number: this.littleEndian(8) };
+      case 6:
+        return { ...field, kind: 'reference', number: this.varint() };
+      default:
+        throw new RangeError('The tag is not that of a field.');
+    }
+  }
+
+  private fields(depth: number): Field[] {
+    if (depth > maxDepth) {
+      throw new RangeError('The value is nested too deeply.');
+    }
+    const fields: Field[] = [];
+    let id = 0;
+
+    // The numbers start again after the fields of a base class, and after a record's parameters.
+    for (let tag = this.byte(); tag !== endOfObject; tag = this.byte()) {
+      if (tag === endOfBaseFields) {
+        id = 0;
+      } else {
+        const field = this.field(tag, id, depth);
+        fields.push(field);
+        id = field.id;
+      }
+    }
+    return fields;
+  }
+
+  private type(form: number): Bytes | number | null {
+    switch (form) {
+      case 1:
+        return Number(this.varint());
+      case 2: {
+        // A version and a hash come before the name.
+        this.take(5);
+        const name = this.take(Number(this.varint()));
+        this.types.push(name);
+        return name;
+      }
+      case 3:
+        return this.types[Number(this.varint()) - 1] ?? null;
+      default:
+        return null;
+    }
+  }
+
+  // The position of the lowest set bit is the number of bytes, and the bits above it are the value.
+  private varint(): bigint {
+    const start = this.value.charCodeAt(this.at) | (this.value.charCodeAt(this.at + 1) << 8) | 0x200;
+    const length = 32 - Math.clz32(start & -start);
+    return this.littleEndian(length) >> BigInt(length);
+  }
+
+  private littleEndian(length: number): bigint {
+    const bytes = this.take(length);
+    let number = 0n;
+    for (let at = length - 1; at >= 0; at--) {
+      number = (number << 8n) | BigInt(bytes.charCodeAt(at));
+    }
+    return number;
+  }
+
+  private take(length: number): Bytes {
+    if (this.at + length > this.value.length) {
+      throw new RangeError('The value ends within a field.');
+    }
+    this.at += length;
+    return this.value.slice(this.at - length, this.at);
+  }
+}
