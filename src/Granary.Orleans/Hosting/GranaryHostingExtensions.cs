@@ -80,6 +80,7 @@ public static class GranaryHostingExtensions
         builder.Services.AddTransient<IPostConfigureOptions<GranaryGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>();
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.TryAddSingleton<StorageOverlapWarning>();
+        RecoveryWatch.AddTo(builder.Services);
         builder.Services.AddGrainStorage(name, static (services, name) => new GranaryGrainStorage(
             name,
             services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(name),

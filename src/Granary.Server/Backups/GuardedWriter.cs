@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Mvcc.Errors;
@@ -27,6 +28,15 @@ internal sealed class GuardedWriter(RemoteServer server)
             return;
         }
 
+        // A state with chunks has a txn of its own.
+        if (change.Chunks is { } chunks)
+        {
+            HasSent = true;
+            await chunks.WriteChunks(cancellationToken);
+            await Write([change], cancellationToken);
+            return;
+        }
+
         _pending.Add(change);
         _bytes += change.Key.Length + (change.Past?.Value.Length ?? 0);
         if (_pending.Count >= MaxOps || _bytes >= MaxBytes)
@@ -46,6 +56,13 @@ internal sealed class GuardedWriter(RemoteServer server)
         ? new RequestOp { RequestPut = new PutRequest { Key = change.Key, Value = past.Value, Lease = past.Lease } }
         : new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = change.Key } };
 
+    // The silos deactivate the grains that a notice names.
+    private static IEnumerable<RequestOp> Notices(RecoveryChange[] changes) =>
+        from state in changes.Select(static change => change.State).OfType<GrainStateKey>()
+        group state.GrainId by state.Notice into grains
+        let value = ByteString.CopyFromUtf8(RecoveryNotice.ValueOf(grains))
+        select new RequestOp { RequestPut = new PutRequest { Key = grains.Key, Value = value } };
+
     // Halving a failed txn isolates the conflicting keys, and also adapts to a server with lower limits.
     private async Task Write(RecoveryChange[] changes, CancellationToken cancellationToken)
     {
@@ -57,6 +74,7 @@ internal sealed class GuardedWriter(RemoteServer server)
         if (changes.Length == 1)
         {
             Conflicts++;
+            await (changes[0].Chunks?.RemoveUnused(cancellationToken) ?? Task.CompletedTask);
             return;
         }
 
@@ -69,7 +87,7 @@ internal sealed class GuardedWriter(RemoteServer server)
         var txn = new TxnRequest
         {
             Compare = { changes.Select(static change => new Compare { Key = change.Key, Target = Compare.Types.CompareTarget.Mod, ModRevision = change.ModRevision }) },
-            Success = { changes.Select(OperationOf) },
+            Success = { changes.Select(OperationOf), changes[0].Chunks?.Operations ?? [], Notices(changes) },
         };
         try
         {

@@ -6,6 +6,7 @@ using Granary.Protos;
 using Granary.Server.Commands;
 using Granary.Server.Import;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Server.Backups;
 
@@ -42,7 +43,7 @@ internal sealed class PrefixRecovery(RemoteServer server, Replica past, KeyRange
         while (then is not null || now is not null)
         {
             var order = OrderOf(then, now);
-            if (await Compare(order <= 0 ? then : null, order >= 0 ? now : null, cancellationToken) is { } change)
+            if (await Compare(view, order <= 0 ? then : null, order >= 0 ? now : null, cancellationToken) is { } change)
             {
                 yield return change;
             }
@@ -72,7 +73,7 @@ internal sealed class PrefixRecovery(RemoteServer server, Replica past, KeyRange
 
     private static async ValueTask<KeyValue?> Next(IAsyncEnumerator<KeyValue> live) => await live.MoveNextAsync() ? live.Current : null;
 
-    private static KeyValue? Next(IKeyValueCursor cursor)
+    public static KeyValue? Next(IKeyValueCursor cursor)
     {
         var budget = int.MaxValue;
         return cursor.MoveNext(ref budget) switch
@@ -83,15 +84,28 @@ internal sealed class PrefixRecovery(RemoteServer server, Replica past, KeyRange
         };
     }
 
-    private async ValueTask<RecoveryChange?> Compare(KeyValue? then, KeyValue? now, CancellationToken cancellationToken)
+    private async ValueTask<RecoveryChange?> Compare(ReplicaView view, KeyValue? then, KeyValue? now, CancellationToken cancellationToken)
     {
-        if (now is not null && (MissingOnly || (then?.Lease == now.Lease && then.Value.Equals(now.Value))))
+        var key = (then ?? now)!.Key;
+        if (GrainStateKey.IsDependent(key, keys))
+        {
+            return null;
+        }
+
+        var state = GrainStateKey.Parse(key);
+        var mayHaveChunks = state is not null && (then is { Value.IsEmpty: true } || now is { Value.IsEmpty: true });
+        var chunks = mayHaveChunks ? await ChunkRecovery.Plan(server, view, state!, cancellationToken) : null;
+        var isEqual = now is not null && then?.Lease == now.Lease && then.Value.Equals(now.Value);
+        var isWanted = MissingOnly
+            ? now is null || (isEqual && chunks is { IsIncomplete: true })
+            : !isEqual || chunks is { HasChanges: true };
+        if (!isWanted)
         {
             return null;
         }
 
         var action = await ActionFor(then, now, cancellationToken);
-        return new RecoveryChange(action, (then ?? now)!.Key, then, now?.ModRevision ?? 0);
+        return new RecoveryChange(action, key, then, now?.ModRevision ?? 0) { State = state, Chunks = chunks };
     }
 
     private async ValueTask<RecoveryAction> ActionFor(KeyValue? then, KeyValue? now, CancellationToken cancellationToken)

@@ -14,6 +14,7 @@ namespace Granary.Hosting.Internals;
 /// </remarks>
 internal static class OrleansInternals
 {
+    public const string ActivationsType = "Orleans.Runtime.ActivationDirectory, Orleans.Runtime";
     public const string ConnectionType = "Orleans.Runtime.Messaging.Connection, Orleans.Core";
     public const string ConnectionManagerType = "Orleans.Runtime.Messaging.ConnectionManager, Orleans.Core";
     public const string SiloConnectionType = "Orleans.Runtime.Messaging.SiloConnection, Orleans.Runtime";
@@ -121,6 +122,14 @@ internal static class OrleansInternals
     };
 
     // Types and members.
+
+    public static readonly OrleansInternal Activations = new()
+    {
+        Name = "ActivationDirectory.FindTarget",
+        Purpose = "deactivate the grains whose state a recovery has replaced",
+        Without = "such a grain serves the replaced state until its next write",
+        Probe = static () => OrleansTypes.Has(ActivationsType, "Orleans.Runtime.IGrainContext FindTarget(Orleans.Runtime.GrainId)"),
+    };
 
     public static readonly OrleansInternal GrainDirectory = new()
     {
