@@ -29,7 +29,8 @@ internal static class BackupSettings
     {
         if (options.Backup.Url is not { } url)
         {
-            if (settings.Find(static setting => setting.Flag.Name.StartsWith("backup-", StringComparison.Ordinal)) is { } unused)
+            var ofBackup = settings.Where(static setting => setting.Flag.Name.StartsWith("backup-", StringComparison.Ordinal));
+            if (ofBackup.FirstOrDefault(setting => setting.Flag.Name != "backup-key-file" || options.Restore.Url is null) is { } unused)
             {
                 warn($"{unused.Source} has no effect, and there is no backup, because --backup-url is not set");
             }

@@ -233,6 +233,13 @@ internal static class Flags
                 (o, v) => o with { Backup = o.Backup with { Key = BackupSettings.ReadKey(v) } }, IsOwn: true),
             new("backup-buffer-bytes", "SIZE", "Memory for changes that are not uploaded yet; at least 1MiB. If it overflows, the backup has a gap (default: 32MiB).",
                 (o, v) => o with { Backup = o.Backup with { BufferBytes = FlagValues.Bytes(v, minimum: 1 << 20) } }, IsOwn: true),
+            new("restore-to", "POINT",
+                "If no member has data, restore the backup first: latest, a revision, or a time with a zone (default: start empty).",
+                (o, v) => o with { Restore = o.Restore with { Target = RestoreSettings.ParseTarget(v) } }, IsOwn: true),
+            new("restore-url", "URL", "The backup that --restore-to reads (default: --backup-url).",
+                (o, v) => o with { Restore = o.Restore with { Url = BackupUrl.Parse(v) } }, IsOwn: true),
+            new("restore-history", "ID", "The backup history that --restore-to reads (default: the only one).",
+                (o, v) => o with { Restore = o.Restore with { History = v } }, IsOwn: true),
         ]),
         new("Client TLS",
         [

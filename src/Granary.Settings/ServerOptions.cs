@@ -190,6 +190,8 @@ internal sealed record ServerOptions
 
     public BackupOptions Backup { get; init; } = new();
 
+    public RestoreSettings Restore { get; init; } = new();
+
     /// <summary>The settings for JSON web tokens; null for simple tokens.</summary>
     public JwtOptions? Jwt { get; init; }
 

@@ -128,6 +128,7 @@ internal static class SettingsReader
         StoreHostingOptions.Check(options);
         options = options with { Stores = options.Stores with { Advisories = [.. StoreHostingOptions.AdvisoriesFor(options, settings)] } };
         BackupSettings.Check(options, settings, warn);
+        RestoreSettings.Check(options);
         try
         {
             options = options with { AutoCompaction = Flags.AutoCompaction(options.AutoCompactionMode, options.AutoCompactionRetention) };

@@ -43,6 +43,14 @@ public sealed class History
 
     internal IReadOnlyList<Manifest> Manifests { get; }
 
+    /// <summary>Lists histories with their restorable points, each on a new line, for an error that asks the user to select one.</summary>
+    public static string Describe(IEnumerable<History> histories) => string.Concat(histories.Select(static history =>
+        $"\n  {history.Id}  {(history.Windows is [var first, ..] ? $"{first.First} to {history.Windows[^1].Last}" : "no base snapshot")}"));
+
+    /// <summary>Whether a user's text selects this history. <c>granary status</c> shows a cluster ID without its leading zeros.</summary>
+    public bool HasIdThatStartsWith(string text) =>
+        Id.StartsWith(text, StringComparison.OrdinalIgnoreCase) || Id.TrimStart('0').StartsWith(text, StringComparison.OrdinalIgnoreCase);
+
     /// <summary>The last log index of an object that belongs to this history.</summary>
     public long EndOf(BackupObject one) => Math.Min(one.Index, _termEnds[one.LeaderId]);
 

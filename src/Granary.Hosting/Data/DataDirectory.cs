@@ -22,6 +22,7 @@ internal sealed class DataDirectory
     private const string StoreName = "store";
     private const string NamedStoresName = "stores";
     private const string MigrationName = "migration";
+    private const string RestoreName = "restore";
     private const string CertificatesName = "certificates";
     // Marks the directory of a cluster member, whose log is in the shared database.
     private const string SharedLogMark = "shared-log";
@@ -34,7 +35,7 @@ internal sealed class DataDirectory
     private static readonly string[] OwnPatterns =
     [
         LogName, RaftName, RaftName + ".*", StoreName, MigrationName, SharedLogMark, CertificatesName, DirectoryLock.FileName, UnfinishedMark, ProbeName, SnapshotExport.TemporaryFiles,
-        NamedStoresName,
+        NamedStoresName, RestoreName,
         "lost+found", ".nfs*", "core", "core.*",
     ];
 
@@ -45,6 +46,8 @@ internal sealed class DataDirectory
     public string Log => System.IO.Path.Combine(Path, LogName);
 
     public string Store => System.IO.Path.Combine(Path, StoreName);
+
+    public string Restore => RestoreIn(Path);
 
     public RaftDirectory Raft => RaftIn(Path);
 
@@ -91,6 +94,9 @@ internal sealed class DataDirectory
 
     /// <summary>The directory that has a data directory for each replica of a named store.</summary>
     public static string NamedStoresIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), NamedStoresName);
+
+    /// <summary>The folder that exists while the restore of <c>--restore-to</c> is unfinished.</summary>
+    public static string RestoreIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), RestoreName);
 
     /// <summary>The ages of the replica's revisions. In its folder, they are deleted with it, and earlier releases ignore them.</summary>
     public static string RevisionSamplesIn(string path) =>

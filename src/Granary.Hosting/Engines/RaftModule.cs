@@ -1,5 +1,6 @@
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
+using Granary.Replication.Engines;
 using Granary.Replication.Raft;
 using Granary.Replication.Raft.Cluster;
 using Granary.Settings;
@@ -20,6 +21,20 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
 
     // Exiting would take a voter away until a supervisor restarts it.
     public override bool RestartsFailedSilo => true;
+
+    /// <summary>The engine's settings, with the defaults of the server's kind of host and of start.</summary>
+    public static RaftEngineOptions SettingsOf(ServerContext server, DataDirectory directory, IPeerSecurity? tls)
+    {
+        var settings = RaftEngineSettings.Of(server.Options, directory.Raft, tls);
+        var awaitsRestore = RestoreAtStart.IsRequested(server.Options);
+        var defaultWait = server.Outer is not null || awaitsRestore ? ApplicationClusterWait : TimeSpan.Zero;
+        return settings with
+        {
+            AwaitsRestore = awaitsRestore,
+            InitialClusterWait = server.Options.Raft.InitialClusterWait ?? defaultWait,
+            WithSettingNames = server.Outer?.WithSettingNames ?? settings.WithSettingNames,
+        };
+    }
 
     public override async Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
     {
@@ -57,17 +72,11 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
 
         var tls = Network.LoadTls();
         var store = disk.Replica?.Store ?? disk.OpenStore();
-        var settings = RaftEngineSettings.Of(Options, directory.Raft, tls) with
+        var settings = SettingsOf(Server, directory, tls) with
         {
             Host = host,
             FailsOverGrains = host is null && Server.FailsOverGrains,
         };
-        if (Server.Outer is { } outer)
-        {
-            var wait = Options.Raft.InitialClusterWait ?? ApplicationClusterWait;
-            settings = settings with { InitialClusterWait = wait, WithSettingNames = outer.WithSettingNames };
-        }
-
         var engine = Raft = resources.Add(await RaftEngine.Start(settings, Network.Port, store, Loggers, cancellationToken));
         engine.Observe(Server.Diagnostics.Meters);
         await OwnThread.Run(() => engine.Seed(store, fromScratch: false, cancellationToken));

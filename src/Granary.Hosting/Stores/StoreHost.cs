@@ -63,6 +63,7 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
         StoreComposition.AddTokens(Registrations, server.Options, server.Diagnostics.Loggers);
         try
         {
+            await RestoreAtStart.Run(server, network, cancellationToken);
             Storage = await engine.OpenStorage(_resources, cancellationToken);
         }
         catch (Exception exception) when (exception is not (SettingsException or EngineFailedException or OperationCanceledException))

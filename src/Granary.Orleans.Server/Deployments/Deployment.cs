@@ -127,7 +127,7 @@ internal sealed class Deployment : IDisposable
         if (IsTest && !flags.ContainsKey("initial-cluster") && flags.TryAdd("engine", "memory"))
         {
             Array.ForEach(["data-dir", "listen-client-urls", "advertise-client-urls"], flag => flags.Remove(flag));
-            flags = flags.Where(static flag => !flag.Key.StartsWith("backup-", StringComparison.Ordinal)).ToDictionary();
+            flags = flags.Where(static flag => flag.Key.Split('-')[0] is not ("backup" or "restore")).ToDictionary();
         }
 
         var isInMemory = Has(flags, "engine", "memory");

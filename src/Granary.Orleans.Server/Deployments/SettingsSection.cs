@@ -117,7 +117,7 @@ internal static partial class SettingsSection
     private static bool IsPath(string value, Flag flag) => flag.Name switch
     {
         "data-dir" => true,
-        "backup-url" => !value.Split('/', Path.DirectorySeparatorChar)[0].Contains(':'),
+        "backup-url" or "restore-url" => !value.Split('/', Path.DirectorySeparatorChar)[0].Contains(':'),
         "audit-log" => value != "stderr",
         _ => flag.Name.EndsWith("-file", StringComparison.Ordinal),
     };

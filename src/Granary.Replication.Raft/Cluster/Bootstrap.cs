@@ -209,7 +209,7 @@ public static partial class Bootstrap
         }
     }
 
-    private static RetryLog NewRetryLog(RaftEngineOptions options, ILogger logger) =>
+    internal static RetryLog NewRetryLog(RaftEngineOptions options, ILogger logger) =>
         new(options.WithSettingNames("the members in --initial-cluster"), logger);
 
     private static EngineFailedException StoreNotEmpty(RaftEngineOptions options) => new(

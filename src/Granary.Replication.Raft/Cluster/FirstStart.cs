@@ -25,6 +25,11 @@ internal sealed class FirstStart(RaftEngineOptions options, ClusterState own)
     {
         // A founder with restored data has a store itself, and only members with the same data concern it.
         var stores = responses.Where(response => response.HasStore && !own.HasOrigin).ToList();
+        if (options.AwaitsRestore && stores.Count == 0 && !own.HasOrigin)
+        {
+            return new Wait(ClusterRestore.WhyOthersWait(options));
+        }
+
         var candidates = stores.Count > 0 ? stores : responses;
         if (candidates.Where(IsRelated).Newest() is { State: { } related })
         {

@@ -48,6 +48,9 @@ public sealed record RaftEngineOptions
     /// <summary>Whether the first start joins a running cluster, instead of founding one.</summary>
     public bool IsJoining { get; init; }
 
+    /// <summary>Whether the cluster's first data comes from a backup, so that this member never creates an empty store.</summary>
+    public bool AwaitsRestore { get; init; }
+
     /// <summary>Whether this member keeps only the log.</summary>
     public bool IsWitness { get; init; }
 

@@ -80,10 +80,10 @@ internal sealed class BackupArguments
     /// <exception cref="BackupException">There is no such history.</exception>
     public IReadOnlyList<History> Filter(ParseResult parsed, IReadOnlyList<History> histories)
     {
-        // `granary status` shows a cluster ID without its leading zeros.
         var id = parsed.GetValue(_history) ?? "";
-        return histories.Where(history => history.Id.StartsWith(id, StringComparison.OrdinalIgnoreCase) || history.Id.TrimStart('0').StartsWith(id, StringComparison.OrdinalIgnoreCase)).ToList()
-            is { Count: > 0 } found ? found : throw new BackupException($"the backup has no history {id}. It has:{Describe(histories)}");
+        return histories.Where(history => history.HasIdThatStartsWith(id)).ToList() is { Count: > 0 } found
+            ? found
+            : throw new BackupException($"the backup has no history {id}. It has:{History.Describe(histories)}");
     }
 
     /// <summary>Lists the backup and returns the selected history. It never guesses between the histories of different clusters.</summary>
@@ -98,10 +98,9 @@ internal sealed class BackupArguments
         var own = running is not var (clusterId, termId) || parsed.GetValue(_history) is not null ? histories
             : histories.FirstOrDefault(history => history.HeadLeaderId == termId) is { } current ? [current]
             : [.. histories.Where(history => history.ClusterId == clusterId)];
-        return own is [var only] ? only : throw new BackupException(
-            $"{(own.Count == 0 ? $"the backup has no history of the cluster {running?.ClusterId:x16}" : "the backup has several histories")}: select one with --history ID{Describe(histories)}");
+        var problem = own.Count == 0 ? $"no history of the cluster {running?.ClusterId:x16}" : "several histories";
+        return own is [var only]
+            ? only
+            : throw new BackupException($"the backup has {problem}: select one with --history ID{History.Describe(histories)}");
     }
-
-    private static string Describe(IEnumerable<History> histories) => string.Concat(histories.Select(static history =>
-        $"\n  {history.Id}  {(history.Windows is [var oldest, ..] ? $"{oldest.First} to {history.Windows[^1].Last}" : "no base snapshot")}"));
 }

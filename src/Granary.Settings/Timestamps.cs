@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 
-namespace Granary.Server.Backups;
+namespace Granary.Settings;
 
 /// <summary>Parses a time as common tools print it, if it identifies one instant.</summary>
 internal static partial class Timestamps

@@ -1,0 +1,189 @@
+using Granary.Backup;
+using Granary.Backup.Histories;
+using Granary.Backup.Restoring;
+using Granary.Files;
+using Granary.Hosting.Data;
+using Granary.Hosting.Lifetime;
+using Granary.Log.Segments;
+using Granary.Platform;
+using Granary.Replication.Raft.Cluster;
+using Granary.Settings;
+using Granary.Storage.Copies;
+using Granary.Storage.Stores.Rocks;
+
+namespace Granary.Hosting.Engines;
+
+/// <summary>Fills an empty data directory from the backup before the engine opens it, if <c>--restore-to</c> is set.</summary>
+/// <remarks>
+/// The data directory is often a mount point, so the store is built in a folder of it, and renamed into place when it is complete. That
+/// folder is deleted last. After a kill, it marks a restore that must start again or, if the store is in place, be finished.
+/// </remarks>
+internal sealed partial class RestoreAtStart(ServerContext server, PeerNetwork network, DataDirectory directory)
+{
+    private readonly ServerOptions _options = server.Options;
+    private readonly ILogger _logger = server.Diagnostics.Loggers.CreateLogger<RestoreAtStart>();
+
+    private RaftEngineOptions RaftOptions => RaftModule.SettingsOf(server, directory, network.LoadTls());
+
+    /// <summary>Whether a server that has no data must not create an empty store.</summary>
+    public static bool IsRequested(ServerOptions options) =>
+        options is { Restore.Target: not null, Named: null, Raft: { IsJoining: false, IsReadReplica: false } };
+
+    /// <exception cref="SettingsException">The backup cannot be restored. The directory is still empty.</exception>
+    public static async Task Run(ServerContext server, PeerNetwork network, CancellationToken cancellationToken)
+    {
+        var options = server.Options;
+        var isInterrupted = options.HasDataDirectory && Directory.Exists(DataDirectory.RestoreIn(options.EffectiveDataDirectory));
+        if (IsRequested(options) || isInterrupted)
+        {
+            var directory = DataDirectory.Open(options);
+            directory.RefuseSharedLog();
+            using var held = DirectoryLock.Take(directory.Path);
+            await new RestoreAtStart(server, network, directory).Run(cancellationToken);
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Information, "The data directory is empty, so {Target} of {Url} is restored")]
+    private static partial void LogStarted(ILogger logger, RestoreTarget target, string url);
+
+    [LoggerMessage(2, LogLevel.Information, "Restoring: {Phase}, {Percent} %")]
+    private static partial void LogProgress(ILogger logger, string phase, long percent);
+
+    [LoggerMessage(3, LogLevel.Warning, "Restored {Point} from the backup. Remove {Setting} once all members run.")]
+    private static partial void LogRestored(ILogger logger, RestorePoint point, string setting);
+
+    [LoggerMessage(4, LogLevel.Warning, "Restoring: {Warning}")]
+    private static partial void LogDoubt(ILogger logger, string warning);
+
+    [LoggerMessage(
+        5, LogLevel.Warning, "Nothing is restored, because there is data. Remove {Setting}, or it applies to the next empty disk.")]
+    private static partial void LogIgnored(ILogger logger, string setting);
+
+    // The messages of the backup name the options of its commands.
+    private static string WithServerFlags(string message) => message
+        .Replace("pass --to-revision", "set --restore-to to", StringComparison.Ordinal)
+        .Replace("--key-file", "--backup-key-file", StringComparison.Ordinal);
+
+    private static void DeleteFolder(string path)
+    {
+        if (Directory.Exists(path))
+        {
+            Directory.Delete(path, recursive: true);
+        }
+    }
+
+    private async Task Run(CancellationToken cancellationToken)
+    {
+        if (HasData())
+        {
+            await (Directory.Exists(directory.Restore) ? Finish() : Task.CompletedTask);
+            if (IsRequested(_options))
+            {
+                LogIgnored(_logger, WithSettingNames("--restore-to"));
+            }
+
+            return;
+        }
+
+        if (_options.Restore.Target is not { } target)
+        {
+            throw new SettingsException(
+                $"a restore into {directory.Path} was interrupted: set --restore-to again, or delete {directory.Restore} to start empty");
+        }
+
+        DeleteFolder(directory.Restore);
+        var isOwnTurn = IsRequested(_options)
+            && (_options.Engine != Engine.Raft || await ClusterRestore.IsOwnTurn(RaftOptions, _logger, cancellationToken));
+        if (isOwnTurn)
+        {
+            await OwnThread.Run(() => Fill(target, cancellationToken));
+            await Finish();
+        }
+    }
+
+    // A member that has waited at its first start leaves an empty store behind.
+    private bool HasData()
+    {
+        if (directory.HasLog || directory.Raft.Exists || directory.NeedsMigration)
+        {
+            return true;
+        }
+
+        if (!RocksStore.IsIn(directory.Store))
+        {
+            return false;
+        }
+
+        using var store = new RocksStore(StoreOptions(directory.Store));
+        return ReplicaCopy.Fingerprint(store) != 0;
+    }
+
+    private void Fill(RestoreTarget target, CancellationToken cancellationToken)
+    {
+        var url = (_options.Restore.Url ?? _options.Backup.Url)!;
+        LogStarted(_logger, target, $"{url}");
+        var unfinished = Path.Combine(directory.Restore, "store");
+        RestoreResult result;
+        try
+        {
+            using var reader = new BackupReader(url, _options.Backup.Key is { } key ? [key] : []);
+            var restore = new BackupRestore(reader, Select(reader.List(cancellationToken).Histories), target);
+            DeleteFolder(directory.Store);
+            DurableFiles.CreateDirectory(directory.Restore);
+            result = restore.Into(StoreOptions(unfinished), Path.Combine(directory.Restore, "base.db"), StartPhase, cancellationToken);
+        }
+        catch (BackupException exception)
+        {
+            DeleteFolder(directory.Restore);
+            throw new SettingsException($"--restore-to: {WithServerFlags(exception.Message)}");
+        }
+
+        foreach (var warning in result.Warnings)
+        {
+            LogDoubt(_logger, warning);
+        }
+
+        DurableFiles.RenameDirectory(unfinished, directory.Store);
+        LogRestored(_logger, result.Point, WithSettingNames("--restore-to"));
+    }
+
+    private History Select(IReadOnlyList<History> histories)
+    {
+        var id = _options.Restore.History;
+        var matching = histories.Where(history => history.HasIdThatStartsWith(id)).ToList();
+        var problem = matching.Count == 0 ? $"the backup has no history {id}" : "the backup has several histories";
+        return matching is [var only]
+            ? only
+            : throw new BackupException($"{problem}: set --restore-history to one of these IDs:{History.Describe(histories)}");
+    }
+
+    private async Task Finish()
+    {
+        if (_options.Engine == Engine.Raft && !directory.Raft.Exists && !directory.HasLog)
+        {
+            using var store = new RocksStore(StoreOptions(directory.Store));
+            await ClusterRestore.Found(RaftOptions, store);
+        }
+
+        DeleteFolder(directory.Restore);
+        DurableFiles.FlushDirectory(directory.Path);
+    }
+
+    private Action<long> StartPhase(string phase, long total)
+    {
+        var throttle = new MessageThrottle(TimeProvider.System, TimeSpan.FromSeconds(5));
+        var done = 0L;
+        return amount =>
+        {
+            var percent = 100 * Interlocked.Add(ref done, amount) / Math.Max(1, total);
+            if (throttle.TryPass())
+            {
+                LogProgress(_logger, phase, Math.Min(percent, 100));
+            }
+        };
+    }
+
+    private RocksStoreOptions StoreOptions(string path) => new() { Directory = path, MemoryBytes = _options.StoreMemoryBytes };
+
+    private string WithSettingNames(string message) => server.Outer?.WithSettingNames(message) ?? message;
+}
