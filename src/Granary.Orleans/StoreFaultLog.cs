@@ -40,6 +40,10 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
 
     public void ReportMissingRow(string key) => LogMissingRow(logger, key);
 
+    public void ReportLargeState(Bytes key, int bytes, long limit, string suffix) => LogLargeState(logger, key, bytes, limit, suffix);
+
+    public void ReportOversizedState(string reason, string suffix) => LogOversizedState(logger, reason, suffix);
+
     [LoggerMessage(
         1,
         LogLevel.Error,
@@ -53,4 +57,14 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
         "This silo's membership row {Key} is missing: it was deleted, or the store was restored or has lost its data. A silo that starts " +
         "now forms a second cluster, in which grains are activated twice. Stop all silos of this cluster, and then start them again.")]
     private static partial void LogMissingRow(ILogger logger, string key);
+
+    [LoggerMessage(
+        3,
+        LogLevel.Warning,
+        "The state of {Key} has {Bytes} bytes, and cannot be saved once it has more than {Limit}. Split it among grains, or for an " +
+        "event-sourced grain, store its state instead of its log.{Suffix}")]
+    private static partial void LogLargeState(ILogger logger, Bytes key, int bytes, long limit, string suffix);
+
+    [LoggerMessage(4, LogLevel.Error, "A grain cannot save. {Reason} An event-sourced grain retries, and its calls wait.{Suffix}")]
+    private static partial void LogOversizedState(ILogger logger, string reason, string suffix);
 }

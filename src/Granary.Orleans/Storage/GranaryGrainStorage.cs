@@ -19,6 +19,7 @@ internal sealed class GranaryGrainStorage(
     StoreFaultLog faults) : IGrainStorage
 {
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
+    private readonly StateSizeLimit _sizeLimit = new(options.PieceBytes, faults);
     private readonly string _prefix = $"{PrefixOf(cluster.Value.ServiceId)}{Uri.EscapeDataString(name)}/";
 
     private StateChunks Chunks => field ??= new StateChunks(client, _prefix, options.PieceBytes);
@@ -114,9 +115,10 @@ internal sealed class GranaryGrainStorage(
             : await ReplaceChunks(keys, etag, client.Txn().Then(write.Then).Then(Op.Delete(keys.Reference)), cancellationToken);
     }
 
-    private Task<long> WriteInChunks(StateKeys keys, string? etag, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    private async Task<long> WriteInChunks(StateKeys keys, string? etag, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        return Chunks.Write(keys.State, value, Commit, cancellationToken);
+        await _sizeLimit.Check(keys.State, value.Length, cancellationToken);
+        return await Chunks.Write(keys.State, value, Commit, cancellationToken);
 
         Task<long> Commit(Txn txn, string reference) =>
             ReplaceChunks(keys, etag, txn.Then(Op.Put(keys.State, default), Op.Put(keys.Reference, reference)), cancellationToken);

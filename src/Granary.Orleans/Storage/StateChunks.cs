@@ -11,8 +11,6 @@ namespace Granary.Orleans.Storage;
 /// </remarks>
 internal sealed class StateChunks(IGranaryClient client, string prefix, int chunkBytes)
 {
-    private const int MaxChunks = 32;
-
     private static readonly TimeSpan WriterTimeToLive = TimeSpan.FromMinutes(1);
 
     // A state's name is escaped, so none has this character.
@@ -37,13 +35,6 @@ internal sealed class StateChunks(IGranaryClient client, string prefix, int chun
     public async Task<long> Write(
         Bytes state, ReadOnlyMemory<byte> value, Func<Txn, string, Task<long>> commit, CancellationToken cancellationToken)
     {
-        if (value.Length > (long)MaxChunks * chunkBytes)
-        {
-            throw new ArgumentException(
-                $"The state of {state} has {value.Length} bytes, which exceeds the limit of {MaxChunks} chunks of " +
-                $"{nameof(GranaryGrainStorageOptions.PieceBytes)} ({chunkBytes}) bytes each.");
-        }
-
         await RemoveAbandoned(cancellationToken);
         var id = $"{Guid.NewGuid():N}";
         await using var lease = await client.GrantLeaseAsync(WriterTimeToLive, cancellationToken);
