@@ -77,6 +77,7 @@ public static class GranaryHostingExtensions
             .Configure(configure ?? (static _ => { }))
             .Validate(static options => options.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be greater than 0.");
         builder.Services.ConfigureNamedOptionForLogging<GranaryGrainStorageOptions>(name);
+        DefaultStateSerializer.AddTo(builder.Services);
         builder.Services.AddTransient<IPostConfigureOptions<GranaryGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>();
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.TryAddSingleton<StorageOverlapWarning>();

@@ -11,7 +11,10 @@ public sealed class GranaryGrainStorageOptions : IStorageProviderSerializerOptio
     /// </summary>
     public int PieceBytes { get; set; } = 1 << 20;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// The serializer of the states. The default is the one that the application has registered, or else Orleans' JSON format, including
+    /// the members that have their default value.
+    /// </summary>
     public IGrainStorageSerializer GrainStorageSerializer { get; set; } = default!;
 
     /// <summary>Reads the states of releases that ignored <c>SerializerKey</c>, and wrote with the silo's default serializer.</summary>

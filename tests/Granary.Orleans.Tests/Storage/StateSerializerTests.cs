@@ -1,0 +1,187 @@
+using System.Collections.Immutable;
+using System.Net;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Newtonsoft.Json;
+using Newtonsoft.Json.Serialization;
+using Orleans;
+using Orleans.Hosting;
+using Orleans.Runtime;
+using Orleans.Serialization;
+using Orleans.Serialization.Configuration;
+using Orleans.Storage;
+using static Granary.Orleans.Tests.Storage.PlainStates;
+
+namespace Granary.Orleans.Tests.Storage;
+
+/// <summary>The serializer of a provider for which the application has chosen none. Earlier releases use Orleans' own.</summary>
+public sealed class StateSerializerTests
+{
+    private static readonly IServiceProvider Silo = Build(static _ => { });
+    private static readonly IGrainStorageSerializer Ours = SerializerOf(Silo);
+    private static readonly IGrainStorageSerializer OfOrleans = Silo.GetRequiredService<IGrainStorageSerializer>();
+
+    private static Voucher UsedUp => new() { IsValid = false, Uses = 0, Owner = null, Day = default, Spare = { Count = 0 } };
+
+    [Fact]
+    public void Default_values_replace_the_initializers()
+    {
+        var read = RoundTrip(Ours, UsedUp);
+
+        Assert.Equal((false, 0, null, default, 0), (read.IsValid, read.Uses, read.Owner, read.Day, read.Spare.Count));
+    }
+
+    [Fact]
+    public void Each_serializer_reads_the_states_of_the_other()
+    {
+        var friend = Silo.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("friend");
+        var filled = new Awkward { Number = 2, Friend = friend, Address = IPAddress.Parse("127.0.0.1"), Name = "a", Size = 3 };
+        foreach (var state in (Awkward[])[new() { Number = 1 }, filled])
+        {
+            Awkward[] read =
+            [
+                OfOrleans.Deserialize<Awkward>(Ours.Serialize(state))!,
+                Ours.Deserialize<Awkward>(OfOrleans.Serialize(state))!,
+                RoundTrip(Ours, state),
+            ];
+            Assert.All(read, one => Assert.Equal(MembersOf(state), MembersOf(one)));
+        }
+
+        static object MembersOf(Awkward state) => (state.Number, state.Friend, state.Address, state.Name, state.Size);
+    }
+
+    [Fact]
+    public void A_plain_class_is_read_with_the_types_that_it_declares()
+    {
+        var state = new Plain { Guests = new List<Guest> { new("a") }, Rooms = { [1] = [new Guest("b")] }, Place = new Spot(4) };
+        Assert.Throws<JsonSerializationException>(() => RoundTrip(OfOrleans, state));
+
+        foreach (var read in (Plain[])[RoundTrip(Ours, state), Ours.Deserialize<Plain>(OfOrleans.Serialize(state))!])
+        {
+            Assert.Equal(("a", "b", 4), (read.Guests![0].Name, read.Rooms[1][0].Name, read.Place!.Value.X));
+        }
+    }
+
+    [Fact]
+    public void A_type_that_only_the_text_names_is_neither_written_nor_read()
+    {
+        object[] strangers = [new Stranger(), new List<Stranger> { new() }, new Stranger[1]];
+        foreach (var state in strangers.Select(static stranger => new Plain { Anything = stranger }))
+        {
+            var refusal = Assert.Throws<InvalidOperationException>(() => Ours.Serialize(state));
+            Assert.Contains(nameof(Stranger), refusal.Message, StringComparison.Ordinal);
+            Assert.Contains("[GenerateSerializer]", refusal.Message, StringComparison.Ordinal);
+            Assert.Throws<JsonSerializationException>(() => Ours.Deserialize<Plain>(OfOrleans.Serialize(state)));
+        }
+    }
+
+    [Fact]
+    public void A_declared_type_that_the_application_forbids_is_not_read()
+    {
+        var serializer = SerializerOf(Build(static services => services.AddSingleton<ITypeFilter, NoGuests>()));
+
+        Assert.Throws<JsonSerializationException>(() => serializer.Deserialize<Guest>(Ours.Serialize(new Guest("a"))));
+    }
+
+    [Fact]
+    public void The_applications_settings_win()
+    {
+        var omitting = WithSettings(static settings => settings.DefaultValueHandling = DefaultValueHandling.Ignore);
+        var indenting = WithSettings(static settings => settings.Formatting = Formatting.Indented);
+        var renaming = WithSettings(static settings => settings.ContractResolver = new CamelCasePropertyNamesContractResolver());
+
+        Assert.DoesNotContain("IsValid", omitting.Serialize(UsedUp).ToString(), StringComparison.Ordinal);
+        Assert.Contains("\"IsValid\": false", indenting.Serialize(UsedUp).ToString(), StringComparison.Ordinal);
+        Assert.Contains("\"isValid\":true", renaming.Serialize(new Voucher()).ToString(), StringComparison.Ordinal);
+
+        static IGrainStorageSerializer WithSettings(Action<JsonSerializerSettings> configure) => SerializerOf(
+            Build(services => services.Configure<OrleansJsonSerializerOptions>(options => configure(options.JsonSerializerSettings))));
+    }
+
+    [Fact]
+    public void The_applications_serializer_wins()
+    {
+        Action<IServiceCollection>[] choices =
+        [
+            static services => services.AddSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>(),
+            static services => services.AddKeyedSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>("Default"),
+            static services => services.AddOptions<GranaryGrainStorageOptions>("Default").Configure<Serializer>(
+                static (options, binary) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(binary)),
+        ];
+
+        Assert.All(choices, static choice => Assert.IsType<OrleansGrainStorageSerializer>(SerializerOf(Build(choice))));
+    }
+
+    private static T RoundTrip<T>(IGrainStorageSerializer serializer, T state) => serializer.Deserialize<T>(serializer.Serialize(state))!;
+
+    private static IGrainStorageSerializer SerializerOf(IServiceProvider silo) =>
+        silo.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get("Default").GrainStorageSerializer;
+
+    // The silo is never started.
+    private static IServiceProvider Build(Action<IServiceCollection> configure)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.UseOrleans(static silo => silo.UseLocalhostClustering().AddGranaryGrainStorageAsDefault());
+
+        // Orleans allows every type of an assembly that has "Orleans" in its name, as this one has.
+        builder.Services.Remove(builder.Services.Single(static service => service.ImplementationType?.Name == "AllowOrleansTypes"));
+        builder.Services.Configure<TypeManifestOptions>(static types => types.AddAllowedType(typeof(Awkward)));
+        configure(builder.Services);
+        return builder.Build().Services;
+    }
+
+    [GenerateSerializer]
+    internal sealed class Voucher
+    {
+        [Id(0)]
+        public bool IsValid { get; set; } = true;
+
+        [Id(1)]
+        public int Uses { get; set; } = 3;
+
+        [Id(2)]
+        public string? Owner { get; set; } = "anyone";
+
+        [Id(3)]
+        public DayOfWeek Day { get; set; } = DayOfWeek.Friday;
+
+        [Id(4)]
+        public Stock Spare { get; set; } = new() { Count = 5 };
+    }
+
+    [GenerateSerializer]
+    internal sealed class Stock
+    {
+        [Id(0)]
+        public int Count { get; set; }
+    }
+
+    /// <summary>Its members' default values break a converter, a setter or the writer.</summary>
+    internal sealed class Awkward
+    {
+        public int Number { get; set; }
+
+        public ICounterGrain? Friend { get; set; }
+
+        public IPAddress? Address { get; set; }
+
+        public GrainId Grain { get; set; }
+
+        public ImmutableArray<int> Numbers { get; set; }
+
+        public Spot Place { get; set; }
+
+        [JsonProperty(Required = Required.DisallowNull)]
+        public string? Note { get; set; }
+
+        public string? Name { get; set => field = value!.Trim(); }
+
+        public int Size { get; set => field = value > 0 ? value : throw new ArgumentOutOfRangeException(nameof(value)); }
+    }
+
+    private sealed class NoGuests : ITypeFilter
+    {
+        public bool? IsTypeAllowed(Type type) => type == typeof(Guest) ? false : null;
+    }
+}
