@@ -20,7 +20,6 @@ using Orleans.Providers;
 using Orleans.Runtime;
 using Orleans.Runtime.Hosting;
 using Orleans.Serialization.Serializers;
-using Orleans.Storage;
 
 namespace Granary.Orleans;
 
@@ -72,16 +71,9 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        builder.Services.AllowClientExceptions().AddStoreCodec();
-        builder.Services.AddOptions<GranaryGrainStorageOptions>(name)
-            .Configure(configure ?? (static _ => { }))
-            .Validate(static options => options.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be greater than 0.");
+        GranaryStorageServices.AddTo(builder.Services, name, configure);
         builder.Services.ConfigureNamedOptionForLogging<GranaryGrainStorageOptions>(name);
-        DefaultStateSerializer.AddTo(builder.Services);
-        builder.Services.AddTransient<IPostConfigureOptions<GranaryGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>();
-        builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.TryAddSingleton<StorageOverlapWarning>();
-        RecoveryWatch.AddTo(builder.Services);
         builder.Services.AddGrainStorage(name, static (services, name) => new GranaryGrainStorage(
             name,
             services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(name),

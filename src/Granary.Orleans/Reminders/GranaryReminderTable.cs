@@ -43,11 +43,16 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
 
     public Task<string?> UpsertRow(ReminderEntry entry) => UpsertRow(entry, CancellationToken.None);
 
-    public async Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken)
+    public Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken) =>
+        UpsertRow(entry, guards: [], cancellationToken);
+
+    /// <summary>Writes nothing and returns null if one of the guards does not hold.</summary>
+    public async Task<string?> UpsertRow(ReminderEntry entry, Condition[] guards, CancellationToken cancellationToken)
     {
         var row = JsonSerializer.SerializeToUtf8Bytes(new Row(entry.StartAt, entry.Period));
-        var put = await faults.Observe(_batcher.Write(StoreWrite.Put(Key(entry.GrainId, entry.ReminderName), row), cancellationToken));
-        return ETags.Of(put.Revision);
+        var write = StoreWrite.Put(Key(entry.GrainId, entry.ReminderName), row) with { If = guards };
+        var put = await faults.Observe(_batcher.Write(write, cancellationToken));
+        return put.HasSucceeded ? ETags.Of(put.Revision) : null;
     }
 
     public Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag) => RemoveRow(grainId, reminderName, eTag, CancellationToken.None);

@@ -20,9 +20,11 @@ internal sealed class GranaryGrainStorage(
 {
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
     private readonly StateSizeLimit _sizeLimit = new(options.PieceBytes, faults);
-    private readonly string _prefix = $"{PrefixOf(cluster.Value.ServiceId)}{Uri.EscapeDataString(name)}/";
 
-    private StateChunks Chunks => field ??= new StateChunks(client, _prefix, options.PieceBytes);
+    /// <summary>The prefix of this provider's keys.</summary>
+    public string Prefix { get; } = $"{PrefixOf(cluster.Value.ServiceId)}{Uri.EscapeDataString(name)}/";
+
+    private StateChunks Chunks => field ??= new StateChunks(client, Prefix, options.PieceBytes);
 
     /// <summary>Returns the prefix of all grain state of a service.</summary>
     public static string PrefixOf(string serviceId) => $"orleans/{Uri.EscapeDataString(serviceId)}/storage/";
@@ -53,9 +55,14 @@ internal sealed class GranaryGrainStorage(
     public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         WriteStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
-    public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken) =>
+        WriteStateAsync(stateName, grainId, grainState, guards: [], cancellationToken);
+
+    /// <summary>Also throws <see cref="InconsistentStateException"/> if one of the guards does not hold.</summary>
+    public async Task WriteStateAsync<T>(
+        string stateName, GrainId grainId, IGrainState<T> grainState, Condition[] guards, CancellationToken cancellationToken)
     {
-        var keys = KeysOf(stateName, grainId);
+        var keys = KeysOf(stateName, grainId) with { Guards = guards };
         var value = options.GrainStorageSerializer.Serialize(grainState.State).ToMemory();
         var writing = value.Length <= options.PieceBytes
             ? Replace(keys, grainState.ETag, StoreWrite.Put(keys.State, value), cancellationToken)
@@ -109,7 +116,8 @@ internal sealed class GranaryGrainStorage(
 
     private async Task<long> Replace(StateKeys keys, string? etag, StoreWrite write, CancellationToken cancellationToken)
     {
-        var replaced = await _batcher.Write(write with { If = [IsCurrent(keys, etag), When.IsMissing(keys.Reference)] }, cancellationToken);
+        Condition[] conditions = [IsCurrent(keys, etag), When.IsMissing(keys.Reference), .. keys.Guards];
+        var replaced = await _batcher.Write(write with { If = conditions }, cancellationToken);
         return replaced.HasSucceeded
             ? replaced.Revision
             : await ReplaceChunks(keys, etag, client.Txn().Then(write.Then).Then(Op.Delete(keys.Reference)), cancellationToken);
@@ -134,7 +142,7 @@ internal sealed class GranaryGrainStorage(
         }
 
         var replaced = await txn
-            .If(IsCurrent(keys, etag), When.ModRevision(keys.Reference) == (reference?.ModRevision ?? 0))
+            .If([IsCurrent(keys, etag), When.ModRevision(keys.Reference) == (reference?.ModRevision ?? 0), .. keys.Guards])
             .Else(Op.Range(keys.State, new RangeOptions { KeysOnly = true }))
             .CommitAsync(cancellationToken);
         if (!replaced.HasSucceeded)
@@ -146,10 +154,13 @@ internal sealed class GranaryGrainStorage(
         return replaced.Revision;
     }
 
-    private StateKeys KeysOf(string stateName, GrainId grainId) => new($"{_prefix}{Uri.EscapeDataString(stateName)}/{grainId}/state");
+    private StateKeys KeysOf(string stateName, GrainId grainId) => new($"{Prefix}{Uri.EscapeDataString(stateName)}/{grainId}/state");
 
     private readonly record struct StateKeys(Bytes State)
     {
         public Bytes Reference => (byte[])[.. State.Span[..^"state".Length], .. "pieces"u8];
+
+        /// <summary>Conditions on other keys, which a write needs in addition to its ETag.</summary>
+        public Condition[] Guards { get; init; } = [];
     }
 }

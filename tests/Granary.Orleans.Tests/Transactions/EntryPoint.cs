@@ -4,13 +4,18 @@ using Xunit.MicrosoftTestingPlatform;
 
 namespace Granary.Orleans.Tests.Transactions;
 
-/// <summary>Runs the tests. With <c>silo</c>, it is a <see cref="BankSilo"/> that a test can kill.</summary>
+/// <summary>Runs the tests. With <c>silo</c> or <c>move</c>, it is a silo that a test can kill.</summary>
 internal static class EntryPoint
 {
     public static string Program => Path.Combine(AppContext.BaseDirectory, typeof(EntryPoint).Assembly.GetName().Name!);
 
     public static async Task<int> Main(string[] args)
     {
+        if (args is ["move", .. var move])
+        {
+            return await Moving.KilledMove.Run(move);
+        }
+
         if (args is not ["silo", var store, var name, var port])
         {
             return await TestPlatformTestFramework.RunAsync(args, SelfRegisteredExtensions.AddSelfRegisteredExtensions);

@@ -1,0 +1,120 @@
+using Granary.Orleans.Storage;
+using Granary.Orleans.Streams;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Runtime;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Moving;
+
+/// <summary>Puts the providers that serve during a move in place of those that the application has registered.</summary>
+internal static class MoveRegistration
+{
+    public static void AddMoveIn(ISiloBuilder silo, GranaryMoveOptions options)
+    {
+        var services = silo.Services;
+        var names = Detach(silo, options);
+        foreach (var name in names)
+        {
+            services.AddKeyedSingleton(name, (provider, _) => CreateMoving(name, services, provider));
+        }
+
+        silo.UseGranaryClustering();
+        if (services.Any(static service => service.ServiceType == typeof(IReminderService)))
+        {
+            silo.UseGranaryReminderService();
+        }
+
+        services.TryAddSingleton<StorageOverlapWarning>();
+        services.AddSingleton<OldStoreUsage>();
+        services.AddSingleton(static provider => new GranaryMove(provider));
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, MoveInStart>();
+        RefuseLaterProviders(services, names);
+    }
+
+    public static void AddMoveBack(ISiloBuilder silo, GranaryMoveOptions options)
+    {
+        var services = silo.Services;
+        var hasReminders = ReplacedService<IReminderTable>.Current(services, name: null) is not null;
+        var names = Detach(silo, options);
+        foreach (var name in names)
+        {
+            services.AddKeyedSingleton(
+                name, (provider, _) => Old(provider).Storage(name)?.Old ?? Registered<IGrainStorage>(provider, name));
+        }
+
+        // Granary's clustering uses the silo's one client in several places, so it cannot be switched to an old store.
+        services.AddSingleton(static provider => Registered<IMembershipTable>(provider, name: null));
+        if (hasReminders)
+        {
+            services.AddSingleton(static provider => Old(provider).Reminders ?? Registered<IReminderTable>(provider, name: null));
+        }
+
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, MoveBackStart>();
+        RefuseLaterProviders(services, names);
+    }
+
+    // Returns the names of the grain storage providers that may have to move.
+    private static List<string> Detach(ISiloBuilder silo, GranaryMoveOptions options)
+    {
+        var services = silo.Services;
+        if (services.Any(static service => service.ServiceType == typeof(GranaryMoveOptions)))
+        {
+            throw new InvalidOperationException("A silo can have only one move. Call MoveToGranary() or MoveBackFromGranary(), once.");
+        }
+
+        var registered = services.Where(static one => one.ServiceType == typeof(IGrainStorage)).Select(static one => one.ServiceKey);
+        var names = registered.OfType<string>().Distinct();
+        var moved = names.Where(name => options.Storages.Count == 0 || options.Storages.Contains(name)).ToList();
+        foreach (var name in moved)
+        {
+            ReplacedService<IGrainStorage>.Detach(services, name);
+            GranaryStorageServices.AddTo(services, name, configure: null);
+        }
+
+        ReplacedService<IReminderTable>.Detach(services, name: null);
+        ReplacedService<IMembershipTable>.Detach(services, name: null);
+        services.AllowClientExceptions().AddStoreCodec().TryAddSingleton<StoreFaultLog>();
+        services.AddSingleton(options);
+        services.AddSingleton<MoveKeys>().AddSingleton<OldProviders>().AddSingleton<ServingSilos>();
+        services.AddSingleton<DeclaredStates>().AddSingleton<ReminderCopy>();
+        services.AddSingleton(provider => new MovedStorages(moved, options, Old(provider), provider));
+        return moved;
+    }
+
+    private static IGrainStorage CreateMoving(string name, IServiceCollection registrations, IServiceProvider services)
+    {
+        if (Old(services).Storage(name) is not { } storages)
+        {
+            return Registered<IGrainStorage>(services, name);
+        }
+
+        storages.RequireSameSerializer(registrations, services);
+        return ActivatorUtilities.CreateInstance<MovingGrainStorage>(services, storages);
+    }
+
+    // A later provider would replace that of the move, and the grains would silently use it.
+    private static void RefuseLaterProviders(IServiceCollection services, List<string> names)
+    {
+        var expected = Current();
+        services.AddOptions<ClusterOptions>().Validate(
+            _ => Current().SequenceEqual(expected),
+            "A provider is registered after MoveToGranary() or MoveBackFromGranary(). Make that call the last one.");
+
+        List<ServiceDescriptor?> Current() =>
+        [
+            .. names.Select(name => ReplacedService<IGrainStorage>.Current(services, name)),
+            ReplacedService<IReminderTable>.Current(services, name: null),
+            ReplacedService<IMembershipTable>.Current(services, name: null),
+        ];
+    }
+
+    private static OldProviders Old(IServiceProvider services) => services.GetRequiredService<OldProviders>();
+
+    private static T Registered<T>(IServiceProvider services, string? name)
+        where T : class => ReplacedService<T>.Find(services, name) ?? throw new OrleansConfigurationException(
+            $"The silo has no {typeof(T).Name}. Register its provider before the move.");
+}

@@ -1,0 +1,66 @@
+using Granary.Client;
+using Granary.Orleans.Clustering;
+using Granary.Orleans.Reminders;
+using Granary.Orleans.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Runtime;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Moving;
+
+/// <summary>The providers that the application had registered before the move. Each is null if it has no data to move.</summary>
+/// <remarks>They keep their names and options, because either can be a part of their keys.</remarks>
+internal sealed class OldProviders : IAsyncDisposable, IDisposable
+{
+    // Development clustering, and the reminders and storage in memory.
+    private static readonly string[] VolatileAssemblies = ["Orleans.Runtime", "Orleans.Reminders", "Orleans.Persistence.Memory"];
+
+    private readonly IServiceProvider _services;
+    private readonly GranaryClient? _oldStore;
+
+    public OldProviders(GranaryMoveOptions options, IServiceProvider services)
+    {
+        _services = services;
+        if (options.OldStore is { } connectionString)
+        {
+            var client = new GranaryClientOptions { LoggerFactory = services.GetService<ILoggerFactory>() };
+            client.UseConnectionString(connectionString);
+            _oldStore = new GranaryClient(client);
+        }
+    }
+
+    public IReminderTable? Reminders => field ??= Choose<IReminderTable, GranaryReminderTable>(name: null);
+
+    public IMembershipTable? Membership => field ??= Choose<IMembershipTable, GranaryMembershipTable>(name: null);
+
+    public StoragePair? Storage(string name)
+    {
+        var options = _services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(name);
+        if (Choose<IGrainStorage, GranaryGrainStorage>(name, name, options) is not { } old)
+        {
+            return null;
+        }
+
+        var own = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(_services, name, options);
+        return new StoragePair(name, own, options.GrainStorageSerializer, old);
+    }
+
+    public ValueTask DisposeAsync() => _oldStore?.DisposeAsync() ?? default;
+
+    public void Dispose() => _oldStore?.Dispose();
+
+    private TService? Choose<TService, TOwn>(string? name, params object[] arguments)
+        where TService : class
+        where TOwn : TService
+    {
+        return ReplacedService<TService>.Find(_services, name) switch
+        {
+            TOwn => _oldStore is null ? null : ActivatorUtilities.CreateInstance<TOwn>(_services, [.. arguments, _oldStore]),
+            { } other when !VolatileAssemblies.Contains(other.GetType().Assembly.GetName().Name) => other,
+            _ => null,
+        };
+    }
+}

@@ -1,0 +1,160 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using Granary.Client;
+using Granary.Orleans.Batching;
+using Granary.Platform;
+using Microsoft.Extensions.Logging;
+using Newtonsoft.Json.Linq;
+using Orleans;
+using Orleans.Runtime;
+using Orleans.Serialization.Serializers;
+using Orleans.Serialization.TypeSystem;
+
+namespace Granary.Orleans.Moving;
+
+/// <summary>Applies the states and the tombstones of one of Granary's grain storages to the old provider.</summary>
+internal sealed partial class StateCopyBack(
+    StoragePair storages,
+    IGranaryClient client,
+    MoveKeys keys,
+    DeclaredStates declared,
+    TypeConverter types,
+    IActivatorProvider activators,
+    ILogger<StateCopyBack> logger)
+{
+    private const string StateSuffix = "/state";
+
+    private static readonly RangeOptions Page = new() { Limit = 1000, KeysOnly = true };
+    private static readonly MethodInfo CopyOfType =
+        typeof(StateCopyBack).GetMethod(nameof(CopyAs), BindingFlags.Instance | BindingFlags.NonPublic)!;
+
+    private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
+    private readonly MessageThrottle _differences = new(TimeProvider.System, TimeSpan.FromMinutes(1), messages: 10);
+
+    // Deletions come first, because the old provider may keep several of these states under one key.
+    public async Task Run(CancellationToken cancellationToken)
+    {
+        await new BulkCopy($"Clearing states in the old provider '{storages.Name}'", logger).Run(
+            List(keys.TombstonesOf(storages.Name), suffix: "", cancellationToken),
+            async (state, token) => await Copy(state, DeclaredType(state) ?? await TypeInTombstone(state, token), token),
+            cancellationToken);
+        await new BulkCopy($"Copying states to the old provider '{storages.Name}'", logger).Run(
+            List(storages.Own.Prefix, StateSuffix, cancellationToken),
+            async (state, token) => await Copy(state, DeclaredType(state) ?? await TypeInText(state, token), token),
+            cancellationToken);
+    }
+
+    [LoggerMessage(
+        1,
+        LogLevel.Warning,
+        "The old provider returns the state {Key} differently than it was written. Orleans' default serializer replaces false, 0 and " +
+        "null with a member's initializer, unless OrleansJsonSerializerOptions includes default and null values.{Suffix}")]
+    private static partial void LogDifference(ILogger logger, string key, string suffix);
+
+    // Each page is read at the latest revision, so a compaction does not end a long copy.
+    private async IAsyncEnumerable<StoredState> List(
+        string prefix, string suffix, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        var rest = KeyRange.Prefix(prefix);
+        while (await client.RangeAsync(rest, Page, cancellationToken) is { KeyValues: [.., var last] page })
+        {
+            foreach (var key in page.Select(static one => one.Key.ToString()).Where(key => key.EndsWith(suffix, StringComparison.Ordinal)))
+            {
+                var parts = key[prefix.Length..^suffix.Length].Split('/', 2);
+                yield return new StoredState(key, Uri.UnescapeDataString(parts[0]), GrainId.Parse(parts[1]));
+            }
+
+            rest = KeyRange.Between((byte[])[.. last.Key.Span, 0], rest.End);
+        }
+    }
+
+    private Type? DeclaredType(StoredState state) =>
+        Array.Find(declared.Of(state.Grain), one => one.Storage == storages.Name && one.Name == state.Name)?.Type;
+
+    private async Task<Type> TypeInTombstone(StoredState state, CancellationToken cancellationToken) =>
+        Resolve((await _batcher.Get(state.Key, cancellationToken))?.Value.ToString());
+
+    private async Task<Type> TypeInText(StoredState state, CancellationToken cancellationToken)
+    {
+        var text = new GrainState<JToken>();
+        try
+        {
+            await storages.Own.ReadStateAsync(state.Name, state.Grain, text, cancellationToken);
+        }
+        catch (Exception failure) when (failure is not (GranaryException or OperationCanceledException))
+        {
+            throw UnknownType(failure);
+        }
+
+        return Resolve((string?)(text.State as JObject)?["$type"]);
+    }
+
+    // The name comes from the store, so Orleans' list of allowed types applies.
+    private Type Resolve(string? name)
+    {
+        try
+        {
+            return types.Parse(name ?? throw new TypeLoadException("The stored state names no type."));
+        }
+        catch (Exception failure) when (failure is InvalidOperationException or TypeLoadException)
+        {
+            throw UnknownType(failure);
+        }
+    }
+
+    private static InvalidOperationException UnknownType(Exception cause) => new(
+        "No grain class of this silo declares the state, and it names no allowed type. Add the class, or delete the key.", cause);
+
+    private Task<bool> Copy(StoredState state, Type type, CancellationToken cancellationToken) =>
+        (Task<bool>)CopyOfType.MakeGenericMethod(type).Invoke(this, [state, cancellationToken])!;
+
+    private async Task<bool> CopyAs<T>(StoredState state, CancellationToken cancellationToken)
+    {
+        var own = new GrainState<T>();
+        await storages.Own.ReadStateAsync(state.Name, state.Grain, own, cancellationToken);
+        var old = await ReadOld<T>(state, cancellationToken);
+        if (own.RecordExists == old.RecordExists && (!own.RecordExists || AreEqual(own, old)))
+        {
+            return false;
+        }
+
+        // If this silo has lost the lock, another may be serving. What that saves after this check changes the ETag that was just read.
+        if (await _batcher.Get(keys.StatesCopiedBack(storages.Name), cancellationToken) is not null)
+        {
+            throw new InvalidOperationException("Another silo has completed the copy. Start this one again.");
+        }
+
+        if (!own.RecordExists)
+        {
+            await storages.Old.ClearStateAsync(state.Name, state.Grain, old, cancellationToken);
+            return true;
+        }
+
+        old.State = own.State;
+        await storages.Old.WriteStateAsync(state.Name, state.Grain, old, cancellationToken);
+
+        // The old provider's serializer may write what it cannot read.
+        if (!AreEqual(own, await ReadOld<T>(state, cancellationToken)) && _differences.TryPass(out var suffix))
+        {
+            LogDifference(logger, state.Key, suffix);
+        }
+
+        return true;
+    }
+
+    // Orleans passes a provider an initial state, on which some rely.
+    private async Task<GrainState<T>> ReadOld<T>(StoredState state, CancellationToken cancellationToken)
+    {
+        var old = new GrainState<T>(activators.GetActivator<T>().Create());
+        await storages.Old.ReadStateAsync(state.Name, state.Grain, old, cancellationToken);
+        return old;
+    }
+
+    private bool AreEqual<T>(GrainState<T> one, GrainState<T> other) =>
+        storages.Serializer.Serialize(one.State).ToMemory().Span.SequenceEqual(storages.Serializer.Serialize(other.State).ToMemory().Span);
+
+    private sealed record StoredState(string Key, string Name, GrainId Grain)
+    {
+        public override string ToString() => Key;
+    }
+}

@@ -1,0 +1,24 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Options;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Storage;
+
+/// <summary>Registers what goes with a <see cref="GranaryGrainStorage"/> of one name, also during a move.</summary>
+internal static class GranaryStorageServices
+{
+    public static void AddTo(IServiceCollection services, string name, Action<GranaryGrainStorageOptions>? configure)
+    {
+        services.AllowClientExceptions().AddStoreCodec();
+        services.AddOptions<GranaryGrainStorageOptions>(name)
+            .Configure(configure ?? (static _ => { }))
+            .Validate(static one => one.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be greater than 0.");
+        DefaultStateSerializer.AddTo(services);
+        services.AddTransient<
+            IPostConfigureOptions<GranaryGrainStorageOptions>,
+            DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>();
+        services.TryAddSingleton<StoreFaultLog>();
+        RecoveryWatch.AddTo(services);
+    }
+}

@@ -1,0 +1,280 @@
+using System.Diagnostics.Metrics;
+using Granary.Orleans.Tests.Storage;
+using Granary.Orleans.Tests.Transactions;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Runtime;
+using Orleans.Storage;
+using static Granary.Orleans.Tests.Moving.MovingApplication;
+
+namespace Granary.Orleans.Tests.Moving;
+
+/// <summary>An application moves from a real database to Granary, and back. Each subclass supplies one kind of database.</summary>
+public abstract class MoveTests(BothServers servers) : IAsyncLifetime
+{
+    private const int KilledExitCode = 137;
+
+    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+    private static readonly string[] OddKeys = ["a/b", "x/state", "ü #?%2F\\", "ABC", "0f8fad5bd9cb469fa16570867728950e", "x+y", "'\"*"];
+
+    protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    protected MovingApplication App { get; private set; } = null!;
+
+    public async ValueTask InitializeAsync() =>
+        App = new MovingApplication(await StartDatabase(), servers.Of(Product.Granary).Address, $"{Guid.NewGuid():N}");
+
+    public abstract ValueTask DisposeAsync();
+
+    [Fact]
+    public async Task States_reminders_and_subscriptions_move_in_and_back()
+    {
+        await using (var old = await App.Start(Stage.Old))
+        {
+            await Task.WhenAll(OddKeys.Select((key, i) => old.Counter(key).Add(i + 1)));
+            await Task.WhenAll(((string[])["unread", "cleared", "renewed", "gone"]).Select(key => old.Counter(key).Add(1)));
+            await old.Counter("gone").Clear();
+            await old.Reminded("ticking").Begin(TimeSpan.FromMilliseconds(500));
+            await old.Reminded("ended").Begin(Hour);
+            await Listener(old).Subscribe();
+            await Ledger(old).Append(1);
+            await Book(old, 7);
+        }
+
+        var before = await App.Old.Dump();
+        await using (var moving = await App.Start(Stage.In))
+        {
+            Assert.Equal(OddKeys.Select(static (_, i) => i + 1), await moving.Values(OddKeys));
+            Assert.Equal(0, await moving.Counter("gone").Value());
+            await AwaitTick(moving);
+            await AwaitDelivery(moving, expectedSum: 5);
+            await Task.WhenAll(OddKeys.Append("new").Select(key => moving.Counter(key).Add(10)));
+            await Task.WhenAll(moving.Counter("cleared").Clear(), moving.Counter("renewed").Clear());
+            await moving.Counter("renewed").Add(3);
+            await Task.WhenAll(moving.Reminded("ended").End(), moving.Reminded("begun").Begin(Hour), Ledger(moving).Append(1));
+            await Book(moving, 8);
+        }
+
+        await using (var restarted = await App.Start(Stage.In))
+        {
+            Assert.Equal(0, await restarted.Counter("cleared").Value());
+            Assert.Equal(["begun", "ticking"], await restarted.RemindedKeys());
+        }
+
+        Assert.Equal(before, await App.Old.Dump());
+        await using (var back = await App.Start(Stage.Back))
+        {
+            await back.Counter("new").Add(1);
+        }
+
+        // A second start must not copy again.
+        await (await App.Start(Stage.Back)).DisposeAsync();
+        await using var again = await App.Start(Stage.Old);
+        Assert.Equal(OddKeys.Select(static (_, i) => i + 11), await again.Values(OddKeys));
+        Assert.Equal((int[])[1, 0, 3, 0, 11], await again.Values("unread", "cleared", "renewed", "gone", "new"));
+        Assert.Equal(["begun", "ticking"], await again.RemindedKeys());
+        Assert.Equal(2, await Ledger(again).Count());
+        Assert.Equal((int[])[7, 8], await again.Grains.GetGrain<IAccountGrain>(2).Transfers());
+        await AwaitTick(again);
+        await AwaitDelivery(again, expectedSum: 10);
+        Assert.Equal(0, App.Log.CountOf("differently"));
+        Assert.Contains("has left this store", await Refusal(Stage.In), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Grains_are_moved_by_their_IDs_and_the_old_providers_can_then_be_removed()
+    {
+        await using (var old = await App.Start(Stage.Old))
+        {
+            await Task.WhenAll(OddKeys.Select(key => old.Counter(key).Add(1)));
+            await Task.WhenAll(Listener(old).Subscribe(), Ledger(old).Append(1), Book(old, 7));
+            await AwaitDelivery(old, expectedSum: 5);
+        }
+
+        await using (var moving = await App.Start(Stage.In))
+        {
+            var move = moving.Host.Services.GetRequiredService<GranaryMove>();
+            var counters = await App.Old.ListGrains(App.Service, "count", moving.Counter);
+            IGrain[] others = [Listener(moving), Ledger(moving), moving.Grains.GetGrain<IAccountGrain>(2), moving.Counter("stateless")];
+            var subscriptions = GrainId.Create("pubsubrendezvous", $"{MovingApplication.Streams}/numbers/listener");
+            GrainId[] interrupted = [counters[0], GrainId.Create("unknown", "1"), counters[1]];
+
+            var failure = await Assert.ThrowsAsync<InvalidOperationException>(() => Move(interrupted));
+            var moved = await Move([.. counters, .. others.Select(static grain => grain.GetGrainId()), subscriptions]);
+
+            Assert.Contains("unknown/1: No grain class", failure.Message, StringComparison.Ordinal);
+            Assert.Equal(OddKeys.Length - 2 + 4, moved);
+            Assert.Equal(1, App.Log.CountOf($"Moving grains to Granary is complete: {OddKeys.Length + 5} checked, {moved} written"));
+
+            await move.FinishAsync(Cancellation);
+            await KillDatabase();
+            Assert.Equal(1, await moving.Counter("new").Add(1));
+
+            Task<long> Move(GrainId[] grains) => move.MoveAsync(grains.ToAsyncEnumerable(), Cancellation);
+        }
+
+        await using var alone = await App.Start(Stage.Moved);
+        Assert.All(await alone.Values(OddKeys), static value => Assert.Equal(1, value));
+        Assert.Equal(1, await Ledger(alone).Count());
+        Assert.Equal((int[])[7], await alone.Grains.GetGrain<IAccountGrain>(2).Transfers());
+        await AwaitDelivery(alone, expectedSum: 10);
+    }
+
+    [Fact]
+    public async Task Old_and_new_silos_do_not_serve_together_except_in_a_rehearsal()
+    {
+        await using var scratch = await Server.Start(Product.Granary, Cancellation, "--engine=memory");
+        var rehearsal = App with { Store = scratch.Address };
+        await using (var old = await App.Start(Stage.Old))
+        {
+            await old.Counter("kept").Add(1);
+            Assert.Contains("must not serve together", await Refusal(Stage.In), StringComparison.Ordinal);
+            await using var rehearsing = await rehearsal.Start(Stage.Rehearsal);
+            Assert.Equal(2, await rehearsing.Counter("kept").Add(1));
+            Assert.Equal(1, await old.Counter("kept").Value());
+        }
+
+        Assert.Contains("used for a rehearsal", await Refusal(Stage.In, rehearsal), StringComparison.Ordinal);
+        Assert.Contains("used for a rehearsal", await Refusal(Stage.Back, rehearsal), StringComparison.Ordinal);
+        await using var moving = await App.Start(Stage.In, static silo => silo.Configure<ClusterMembershipOptions>(static options =>
+        {
+            options.IAmAliveTablePublishTimeout = TimeSpan.FromMilliseconds(500);
+            options.NumMissedTableIAmAliveLimit = 200;
+        }));
+        await using var late = await App.Start(Stage.Old);
+        await Eventually.Holds("it is logged", () => Task.FromResult(App.Log.CountOf("Old silos are running") > 0), Generous, Cancellation);
+        Assert.Contains("must not serve together", await Refusal(Stage.In), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task An_outage_of_the_old_database_fails_only_the_grains_that_have_not_moved()
+    {
+        await using (var old = await App.Start(Stage.Old))
+        {
+            await Task.WhenAll(old.Counter("moved").Add(1), old.Counter("waiting").Add(2));
+        }
+
+        await using var moving = await App.Start(Stage.In);
+        using var reads = new OldReads(moving.Host.Services.GetRequiredService<IMeterFactory>());
+        await moving.Counter("moved").Rest();
+        await moving.Counter("new").Rest();
+        await KillDatabase();
+
+        await Assert.ThrowsAnyAsync<Exception>(() => moving.Storage.ReadStateAsync(
+            "count", moving.Counter("waiting").GetGrainId(), new GrainState<CounterGrain.Count>()));
+        Assert.Equal(2, await moving.Counter("moved").Add(1));
+        Assert.Equal(["found", "missing", "failed"], reads.Results);
+        Assert.Equal((1, 1), (App.Log.CountOf("is still needed"), App.Log.CountOf("Cannot read the state of counter/waiting")));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Two_silos_that_race_for_each_state_agree_on_one_successor()
+    {
+        var keys = Enumerable.Range(0, 50).Select(static i => $"race-{i}").ToArray();
+        await using (var old = await App.Start(Stage.Old))
+        {
+            await Task.WhenAll(keys.Select(key => old.Counter(key).Add(1)));
+            await Task.WhenAll(keys.Select(key => old.Reminded($"reminded-{key}").Begin(Hour)));
+        }
+
+        var starts = await Task.WhenAll(App.Start(Stage.In), App.Start(Stage.In));
+        await using (var first = starts[0])
+        await using (var second = starts[1])
+        {
+            await Task.WhenAll(keys.SelectMany(key => starts.Select(silo => Increment(silo, silo.Counter(key).GetGrainId()))));
+        }
+
+        starts = await Task.WhenAll(App.Start(Stage.Back), App.Start(Stage.Back));
+        await using var one = starts[0];
+        await using var other = starts[1];
+        Assert.All(await one.Values(keys), static value => Assert.Equal(3, value));
+        Assert.Equal(keys.Length, (await other.RemindedKeys()).Length);
+        Assert.Equal(1, App.Log.CountOf("Copying states to the old provider 'Default' is complete"));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_kill_after_each_step_loses_nothing()
+    {
+        await using (var old = await App.Start(Stage.Old))
+        {
+            await Task.WhenAll(old.Counter("changed").Add(1), old.Counter("cleared").Add(1), old.Counter("unread").Add(1));
+            await Task.WhenAll(old.Reminded("ended").Begin(Hour), old.Reminded("kept").Begin(Hour));
+        }
+
+        // The phase, the reminders and their record; two moves, a write, a tombstone and a deletion; two changes of reminders.
+        Assert.InRange(await CountKills(Stage.In), 10, 11);
+
+        // A clear, a write, two changes of reminders, and the record.
+        Assert.Equal(5, await CountKills(Stage.Back));
+        await using var again = await App.Start(Stage.Old);
+        Assert.Equal((int[])[2, 0, 1], await again.Values("changed", "cleared", "unread"));
+        Assert.Equal(["begun", "kept"], await again.RemindedKeys());
+    }
+
+    protected abstract Task<OldDatabase> StartDatabase();
+
+    protected abstract Task KillDatabase();
+
+    protected async Task<string> Refusal(Stage stage, MovingApplication? application = null, Action<ISiloBuilder>? configure = null) =>
+        (await Assert.ThrowsAsync<OrleansConfigurationException>(() => (application ?? App).Start(stage, configure))).Message;
+
+    private static IListenerGrain Listener(RunningSilo silo) => silo.Grains.GetGrain<IListenerGrain>("listener");
+
+    private static ILedgerGrain Ledger(RunningSilo silo) => silo.Grains.GetGrain<ILedgerGrain>("ledger");
+
+    private static Task Book(RunningSilo silo, int transfer) => silo.Host.Services.GetRequiredService<ITransactionClient>()
+        .RunTransaction(TransactionOption.Create, () => silo.Grains.GetGrain<IAccountGrain>(2).Book(transfer));
+
+    private static async Task AwaitTick(RunningSilo silo)
+    {
+        var ticks = await silo.Reminded("ticking").Count();
+        await Eventually.Holds("the reminder ticks", async () => await silo.Reminded("ticking").Count() > ticks, Generous, Cancellation);
+    }
+
+    private static async Task AwaitDelivery(RunningSilo silo, int expectedSum)
+    {
+        await Listener(silo).Publish(5);
+        await Eventually.Holds("the item arrives", async () => await Listener(silo).Sum() == expectedSum, Generous, Cancellation);
+    }
+
+    // As a duplicate activation would, which Orleans replaces after a conflict.
+    private static async Task Increment(RunningSilo silo, GrainId grain)
+    {
+        var state = new GrainState<CounterGrain.Count>();
+        await silo.Storage.ReadStateAsync("count", grain, state);
+        state.State!.Number++;
+        try
+        {
+            await silo.Storage.WriteStateAsync("count", grain, state);
+        }
+        catch (InconsistentStateException)
+        {
+            await Increment(silo, grain);
+        }
+    }
+
+    private async Task<int> CountKills(Stage stage)
+    {
+        await using var store = new GranaryClient(App.Store);
+        var arguments = KilledMove.Arguments(App, stage, LoopbackPorts.Take());
+        for (var kills = 0; kills < 20; kills++)
+        {
+            var run = await Tool.End(Tool.Start(EntryPoint.Program, arguments), Cancellation);
+            if (run.ExitCode != KilledExitCode)
+            {
+                Assert.True(run.ExitCode == 0, run.All);
+                return kills;
+            }
+
+            // Its lease would expire.
+            await store.DeleteAsync(KeyRange.Prefix($"{App.Prefix}move/lock"), cancellationToken: Cancellation);
+        }
+
+        throw new InvalidOperationException("The move does not advance.");
+    }
+}

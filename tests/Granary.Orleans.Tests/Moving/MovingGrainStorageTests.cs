@@ -1,0 +1,156 @@
+using Granary.Orleans.Moving;
+using Granary.Orleans.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Runtime;
+using Orleans.Serialization;
+using Orleans.Storage;
+using static Granary.Orleans.Tests.GrainStorageTests;
+
+namespace Granary.Orleans.Tests.Moving;
+
+/// <summary>The interleavings of a move with other activations, which a scripted old provider makes exact.</summary>
+public sealed class MovingGrainStorageTests(BothServers servers)
+{
+    private const int PieceBytes = 1000;
+
+    private static readonly GrainId Grain = GrainId.Create("test", "moved");
+    private static readonly ServiceProvider Services =
+        new ServiceCollection().AddSerializer().AddLogging().AddMetrics().AddSingleton(StoreFaultLog.None).BuildServiceProvider();
+
+    private readonly IOptions<ClusterOptions> _cluster = Options.Create(new ClusterOptions { ServiceId = $"{Guid.NewGuid():N}" });
+    private readonly OldProvider _old = new();
+
+    [Theory]
+    [InlineData(Product.Etcd, 10)]
+    [InlineData(Product.Granary, 10)]
+    [InlineData(Product.Granary, 3 * PieceBytes)]
+    public async Task A_slow_move_does_not_revive_a_state_that_another_activation_has_cleared(Product product, int bytes)
+    {
+        await using var client = new GranaryClient(servers.Of(product).Address);
+        var storage = Storage(client);
+        _old.State = new Blob(new byte[bytes]);
+        _old.DuringNextRead = async () => await storage.ClearStateAsync("s", Grain, await Read(storage));
+
+        Assert.False((await Read(storage)).RecordExists);
+        Assert.False((await Read(storage)).RecordExists);
+    }
+
+    [Fact]
+    public async Task A_slow_move_does_not_revive_a_state_after_the_move_has_finished()
+    {
+        await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
+        _old.State = new Blob([1]);
+        _old.DuringNextRead = () => client.PutAsync(new MoveKeys(_cluster).Finished, default);
+
+        Assert.False((await Read(Storage(client))).RecordExists);
+    }
+
+    [Fact]
+    public async Task A_slow_move_returns_what_another_activation_has_saved()
+    {
+        await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
+        var storage = Storage(client);
+        var fast = new GrainState<Blob>();
+        _old.State = new Blob([1]);
+        _old.DuringNextRead = async () =>
+        {
+            fast = await Read(storage);
+            fast.State = new Blob([2]);
+            await storage.WriteStateAsync("s", Grain, fast);
+        };
+
+        var slow = await Read(storage);
+
+        Assert.Equal((2, fast.ETag), (slow.State!.Bytes[0], slow.ETag));
+    }
+
+    [Theory]
+    [InlineData(false, null)]
+    [InlineData(true, null)]
+    [InlineData(true, "an ETag of the old provider")]
+    public async Task A_writer_that_has_not_read_the_old_state_conflicts_with_it(bool clears, string? etag)
+    {
+        await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
+        var storage = Storage(client);
+        var blind = new GrainState<Blob>(new Blob([2]), etag);
+        _old.State = new Blob([1]);
+
+        await Assert.ThrowsAsync<InconsistentStateException>(
+            () => clears ? storage.ClearStateAsync("s", Grain, blind) : storage.WriteStateAsync("s", Grain, blind));
+
+        Assert.Equal([1], (await Read(storage)).State!.Bytes);
+    }
+
+    [Fact]
+    public async Task A_new_grain_asks_the_old_provider_once_and_its_read_stores_nothing()
+    {
+        await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
+        var storage = Storage(client);
+
+        var state = await Read(storage);
+        var keys = KeyRange.Prefix($"orleans/{_cluster.Value.ServiceId}/");
+        Assert.Empty((await client.RangeAsync(keys, cancellationToken: TestContext.Current.CancellationToken)).KeyValues);
+        state.State = new Blob([1]);
+        await storage.WriteStateAsync("s", Grain, state);
+        await storage.ClearStateAsync("s", Grain, await Read(storage));
+        await Read(storage);
+
+        Assert.Equal(1, _old.Reads);
+    }
+
+    [Fact]
+    public async Task A_failure_of_the_old_provider_fails_the_read_and_is_not_remembered()
+    {
+        await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
+        var storage = Storage(client);
+        _old.State = new Blob([1]);
+        _old.DuringNextRead = static () => throw new TimeoutException();
+
+        await Assert.ThrowsAsync<TimeoutException>(() => Read(storage));
+
+        Assert.Equal([1], (await Read(storage)).State!.Bytes);
+    }
+
+    private static async Task<GrainState<Blob>> Read(MovingGrainStorage storage)
+    {
+        var state = new GrainState<Blob>();
+        await storage.ReadStateAsync("s", Grain, state);
+        return state;
+    }
+
+    private MovingGrainStorage Storage(GranaryClient client)
+    {
+        var serializer = new OrleansGrainStorageSerializer(Services.GetRequiredService<Serializer>());
+        var options = new GranaryGrainStorageOptions { PieceBytes = PieceBytes, GrainStorageSerializer = serializer };
+        var own = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(Services, "Default", options, client, _cluster);
+        var usage = ActivatorUtilities.CreateInstance<OldStoreUsage>(Services);
+        var storages = new StoragePair("Default", own, serializer, _old);
+        return new MovingGrainStorage(storages, client, new MoveKeys(_cluster), usage, StoreFaultLog.None);
+    }
+
+    private sealed class OldProvider : IGrainStorage
+    {
+        public Blob? State { get; set; }
+
+        public Func<Task>? DuringNextRead { get; set; }
+
+        public int Reads { get; private set; }
+
+        public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+        {
+            var during = DuringNextRead;
+            DuringNextRead = null;
+            Reads++;
+            await (during?.Invoke() ?? Task.CompletedTask);
+            grainState.State = (T?)(object?)State;
+            grainState.RecordExists = State is not null;
+        }
+
+        public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) => throw new NotSupportedException();
+
+        public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) => throw new NotSupportedException();
+    }
+}
