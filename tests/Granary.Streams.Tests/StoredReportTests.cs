@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Google.Protobuf.Collections;
 using Granary.Protos.Admin;
 using Granary.Streams.Reading;
 using Granary.TestSupport;
@@ -37,7 +38,7 @@ public sealed class StoredReportTests() : SiloTest(Product.Granary)
         await Recorder.Until("the report is gone", () => List("").Count == 0);
     }
 
-    private IList<SubscriptionStatus> List(string prefix) => Remote.Streams
+    private RepeatedField<SubscriptionStatus> List(string prefix) => Remote.Streams
         .SubscriptionList(new() { SubscriberPrefix = ByteString.CopyFromUtf8(prefix) }, cancellationToken: Cancellation).Subscriptions;
 
     private void Skip(ByteString subscriber, long revision) =>

@@ -1,3 +1,4 @@
+using Granary.Files;
 using Granary.Replication.Roles;
 
 namespace Granary.Replication.Raft.Log;
@@ -171,7 +172,7 @@ internal sealed class RetainedEntries(Func<FileStream> createFile, int blockByte
             block = EntryBlock.Write(file, offset, _beforePending.Index, _beforePending.Term, _pending);
             if (block.End / BytesPerFlush != offset / BytesPerFlush)
             {
-                RandomAccess.FlushToDisk(block.Handle);
+                DurableFiles.Flush(block.Handle, file.Name, dataOnly: true);
             }
         }
         catch
