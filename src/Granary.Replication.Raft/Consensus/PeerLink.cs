@@ -52,7 +52,9 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
             var start = Stopwatch.GetTimestamp();
             var response = await Send(request, timeout, cancellationToken);
             _voteTimeout = request is RaftRequest.Append ? MinVoteTimeout : _voteTimeout;
-            _bytesPerSecond = bytes < MinBytesPerSecond && response.IsAccepted ? MaxBytesPerSecond : _bytesPerSecond;
+
+            // An empty request also probes a member that lags, between the batches that have timed out.
+            _bytesPerSecond = bytes is > 0 and < (long)MinBytesPerSecond && response.IsAccepted ? MaxBytesPerSecond : _bytesPerSecond;
             _isSilent = false;
             progress.Record(member, request, response, Stopwatch.GetElapsedTime(start));
             return response;
