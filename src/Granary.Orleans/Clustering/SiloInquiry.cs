@@ -27,6 +27,8 @@ internal sealed partial class SiloInquiry(
 
     private readonly ClusterMembershipOptions _options = options.Value;
 
+    private TimeSpan ProbeTime => _options.ProbeTimeout * _options.NumMissedProbesLimit;
+
     /// <param name="silo">The listed silo.</param>
     /// <param name="hasStartedHere">Whether it has started in a store with this one's ID.</param>
     /// <param name="hasReplica">
@@ -41,7 +43,7 @@ internal sealed partial class SiloInquiry(
         }
 
         var start = Stopwatch.GetTimestamp();
-        long? challenge = null;
+        (long Revision, long StartedAt)? challenge = null;
         for (var attempt = 1; Stopwatch.GetElapsedTime(start) < _options.MaxJoinAttemptTime; attempt++)
         {
             var asking = Ask(silo, cancellationToken);
@@ -55,7 +57,7 @@ internal sealed partial class SiloInquiry(
             var failure = asking.Exception?.InnerException;
             var isRejected = failure is OrleansMessageRejectionException;
             var isRefused = attempt == 1 && isRejected;
-            var hasMissedProbes = Stopwatch.GetElapsedTime(start) >= _options.ProbeTimeout * _options.NumMissedProbesLimit;
+            var hasMissedProbes = Stopwatch.GetElapsedTime(start) >= ProbeTime;
             if (failure is GranaryException)
             {
                 // It runs, but cannot read its store.
@@ -76,13 +78,17 @@ internal sealed partial class SiloInquiry(
             {
                 var isGone = (HasMissedHeartbeats(row) && (isRefused || hasMissedProbes))
                     || (isRejected && await challenges.HasExited(silo, cancellationToken))
-                    || (hasMissedProbes && challenge is { } revision && await challenges.IsIgnored(silo, revision, cancellationToken));
+                    || (challenge is var (revision, startedAt) && Stopwatch.GetElapsedTime(startedAt) >= ProbeTime
+                        && await challenges.IsIgnored(silo, revision, cancellationToken));
                 if (isGone)
                 {
                     return SiloVerdict.Gone;
                 }
 
-                challenge ??= hasReplica ? await challenges.Start(silo, cancellationToken) : null;
+                if (challenge is null && hasReplica && await challenges.Start(silo, cancellationToken) is { } started)
+                {
+                    challenge = (started, Stopwatch.GetTimestamp());
+                }
             }
 
             if (attempt == 2)
