@@ -18,7 +18,7 @@ internal static class DiskQuota
         {
             var directory = new DirectoryInfo(dataDirectory);
             var everything = new EnumerationOptions { RecurseSubdirectories = true };
-            var ownBytes = directory.Exists ? directory.EnumerateFiles("*", everything).Sum(static file => file.Length) : 0;
+            var ownBytes = directory.Exists ? directory.EnumerateFiles("*", everything).Sum(BytesOf) : 0;
             while (directory is { Exists: false, Parent: { } parent })
             {
                 directory = parent;
@@ -33,4 +33,7 @@ internal static class DiskQuota
             return 0;
         }
     }
+
+    // The store is open, and may have deleted the file since it was listed.
+    private static long BytesOf(FileInfo file) => file.Exists ? file.Length : 0;
 }
