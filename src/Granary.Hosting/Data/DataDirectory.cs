@@ -22,7 +22,7 @@ internal sealed class DataDirectory
     private const string StoreName = "store";
     private const string NamedStoresName = "stores";
     private const string MigrationName = "migration";
-    private const string RestoreName = "restore";
+    private const string RestoreName = "unfinished-restore";
     private const string CertificatesName = "certificates";
     // Marks the directory of a cluster member, whose log is in the shared database.
     private const string SharedLogMark = "shared-log";

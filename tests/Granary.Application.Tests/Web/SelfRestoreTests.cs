@@ -101,7 +101,7 @@ public sealed class SelfRestoreTests : BackedUpTest
         File.Move(saved, change, overwrite: true);
         Assert.Contains("was interrupted: set Granary:RestoreTo again", await Refusal("Granary:DataDir=new"), StringComparison.Ordinal);
         Assert.Equal(1, await Cart(await Start(["Granary:DataDir=new", Latest, .. WithBackup]), "a").Count());
-        Assert.False(Directory.Exists(Path.Combine(data, "restore")));
+        Assert.False(Directory.Exists(Path.Combine(data, "unfinished-restore")));
 
         static bool IsLoading(string line) => line.Contains("Restoring: loading the base", StringComparison.Ordinal);
     }
