@@ -4,6 +4,7 @@ using Granary.Client.Connections;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Server.Commands;
+using Grpc.Core;
 
 namespace Granary.Server.Backups;
 
@@ -15,6 +16,7 @@ internal sealed class GuardedWriter(RemoteServer server)
 
     private readonly List<RecoveryChange> _pending = [];
     private long _bytes;
+    private bool _mayNotify = true;
 
     /// <summary>The number of keys that were left alone, because they had changed or their lease had just expired.</summary>
     public long Conflicts { get; private set; }
@@ -84,15 +86,25 @@ internal sealed class GuardedWriter(RemoteServer server)
 
     private async Task<bool> TryWrite(RecoveryChange[] changes, CancellationToken cancellationToken)
     {
+        RequestOp[] notices = _mayNotify ? [.. Notices(changes)] : [];
         var txn = new TxnRequest
         {
             Compare = { changes.Select(static change => new Compare { Key = change.Key, Target = Compare.Types.CompareTarget.Mod, ModRevision = change.ModRevision }) },
-            Success = { changes.Select(OperationOf), changes[0].Chunks?.Operations ?? [], Notices(changes) },
+            Success = { changes.Select(OperationOf), changes[0].Chunks?.Operations ?? [], notices },
         };
         try
         {
             HasSent = true;
             return (await server.Calls.Invoke(UnaryMethods.Txn, txn, cancellationToken)).Succeeded;
+        }
+        catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied && notices is [var notice, ..])
+        {
+            // The user may be limited to the recovered keys.
+            _mayNotify = false;
+            var isWritten = await TryWrite(changes, cancellationToken);
+            var key = Reports.Name(notice.RequestPut.Key.ToStringUtf8());
+            Reports.Warn([$"this user cannot write {key}, so restart the silos, and drop their indexes to have them rebuilt"]);
+            return isWritten;
         }
         catch (GranaryException exception) when (exception.Message == EtcdError.LeaseNotFound.Text
             || (changes.Length > 1 && (exception.Message == EtcdError.TooManyOps.Text || exception.Message == EtcdError.RequestTooLarge.Text)))
