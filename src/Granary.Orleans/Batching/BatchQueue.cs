@@ -8,7 +8,7 @@ namespace Granary.Orleans.Batching;
 /// <remarks>
 /// <list type="number">
 /// <item>A request waits only while <see cref="MaxPartialCalls"/> calls are in flight, and its batch is not full.</item>
-/// <item>A batch has each key once, so its requests cannot affect each other.</item>
+/// <item>A batch has each key and each claim once, so its requests cannot affect each other.</item>
 /// <item>If the server rejects a batch, each request is sent alone, and gets its own outcome. An unknown outcome applies to all.</item>
 /// <item>A request's timeout includes its wait for a batch.</item>
 /// <item>A request that is canceled or times out leaves its batch, unless that has been sent. A call ends with its last request.</item>
@@ -29,6 +29,7 @@ internal sealed class BatchQueue<TRequest, TResult>(
 
     private readonly Lock _gate = new();
     private Dictionary<Bytes, WaitingRequest<TRequest, TResult>> _waiting = [];
+    private readonly HashSet<Bytes> _waitingClaims = [];
     private int _waitingBytes;
     private int _calls;
 
@@ -39,12 +40,15 @@ internal sealed class BatchQueue<TRequest, TResult>(
     /// <summary>Whether the requests are writes, whose outcome is unknown if they time out after they were sent.</summary>
     public bool HasWrites { get; init; }
 
-    public Task<TResult> Run(TRequest request, Bytes key, int bytes, CancellationToken cancellationToken)
+    public Task<TResult> Run(TRequest request, Bytes key, int bytes, CancellationToken cancellationToken) =>
+        Run(request, key, claims: [], bytes, cancellationToken);
+
+    public Task<TResult> Run(TRequest request, Bytes key, Bytes[] claims, int bytes, CancellationToken cancellationToken)
     {
         bool canJoin;
         lock (_gate)
         {
-            canJoin = bytes <= _maxBytes / 2 && !_waiting.ContainsKey(key);
+            canJoin = bytes <= _maxBytes / 2 && !_waiting.ContainsKey(key) && (claims is [] || !_waitingClaims.Overlaps(claims));
             if (canJoin && _calls >= MaxPartialCalls)
             {
                 if (_waiting.Count >= _maxRequests || _waitingBytes + bytes > _maxBytes)
@@ -54,6 +58,7 @@ internal sealed class BatchQueue<TRequest, TResult>(
 
                 var pending = new WaitingRequest<TRequest, TResult>(request, HasWrites);
                 _waiting.Add(key, pending);
+                _waitingClaims.UnionWith(claims);
                 _waitingBytes += bytes;
                 return pending.Wait(callTimeout(), time, cancellationToken);
             }
@@ -95,6 +100,7 @@ internal sealed class BatchQueue<TRequest, TResult>(
         var batch = _waiting.Values;
         var bytes = _waitingBytes;
         _waiting = [];
+        _waitingClaims.Clear();
         _waitingBytes = 0;
         _calls++;
         ThreadPool.UnsafeQueueUserWorkItem(state => _ = Send(batch, bytes), state: null);

@@ -30,8 +30,12 @@ internal sealed class StoreBatcher
     /// <summary>Reads a key. The read is linearizable, because it never joins a txn that has already been sent.</summary>
     public Task<KeyValue?> Get(Bytes key, CancellationToken cancellationToken) => _reads.Run(key, key, key.Length, cancellationToken);
 
-    public Task<TxnResult> Write(StoreWrite write, CancellationToken cancellationToken) =>
-        (write.HasPut ? _puts : _deletions).Run(write, write.Key, write.EstimatedBytes, cancellationToken);
+    public Task<TxnResult> Write(StoreWrite write, CancellationToken cancellationToken)
+    {
+        return Math.Max(write.If.Length, write.Then.Length) > StoreWrite.MaxOperations
+            ? WriteOne(write, cancellationToken)
+            : (write.HasPut ? _puts : _deletions).Run(write, write.Key, write.Claims, write.EstimatedBytes, cancellationToken);
+    }
 
     // Through a txn, it is known for an application's own wrapper of a client too.
     private TimeSpan CallTimeout() => _client.Txn().Calls.CallTimeout;

@@ -4,9 +4,9 @@ using Granary.Protos;
 namespace Granary.Orleans.Batching;
 
 /// <summary>A provider's txn, which may become a part of a larger one.</summary>
-/// <param name="Key">Stands for all keys that it uses. Writes with different ones must have no key in common.</param>
+/// <param name="Key">Stands for all keys that it uses. Writes with different ones have only their claims in common.</param>
 /// <param name="ValueBytes">The size of its values.</param>
-/// <param name="Then">At most <see cref="MaxOperations"/> operations.</param>
+/// <param name="Then">With more than <see cref="MaxOperations"/> operations, the write is sent alone.</param>
 internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] Then)
 {
     /// <summary>A server counts a nested txn's operations together with those of the batch, and allows 128 by default.</summary>
@@ -19,12 +19,24 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
 
     public Operation[] Else { get; init; } = [];
 
+    /// <summary>What it must not share with another write of its batch, such as a unique value or a stream.</summary>
+    public Bytes[] Claims { get; init; } = [];
+
     public int EstimatedBytes => ValueBytes + ((If.Length + Then.Length + Else.Length) * (Key.Length + BytesPerOperation));
 
     /// <summary>Whether a branch has a put, for which a full store rejects the whole txn.</summary>
     public bool HasPut => Array.Exists(Then, Puts) || Array.Exists(Else, Puts);
 
     public static StoreWrite Put(Bytes key, Bytes value) => new(key, value.Length, Op.Put(key, value));
+
+    /// <summary>Adds the conditions, operations and claims of another write that has no alternative.</summary>
+    public StoreWrite With(StoreWrite part) => this with
+    {
+        ValueBytes = ValueBytes + part.ValueBytes,
+        If = [.. If, .. part.If],
+        Then = [.. Then, .. part.Then],
+        Claims = [.. Claims, .. part.Claims],
+    };
 
     private static bool Puts(Operation operation) => Puts(operation.Request);
 

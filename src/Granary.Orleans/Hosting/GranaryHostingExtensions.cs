@@ -80,7 +80,9 @@ public static class GranaryHostingExtensions
             services.GetRequiredService<IGranaryClient>(),
             services.GetRequiredService<IOptions<ClusterOptions>>(),
             services.GetRequiredService<IActivatorProvider>(),
-            services.GetRequiredService<StoreFaultLog>()));
+            services.GetRequiredService<StoreFaultLog>(),
+            services.GetServices<IStateExtension>()));
+        GrainStates.AddTo(builder.Services);
         return builder;
     }
 

@@ -1,5 +1,6 @@
 using Granary.Client;
 using Granary.Orleans.Moving;
+using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;

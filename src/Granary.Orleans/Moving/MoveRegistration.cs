@@ -29,7 +29,7 @@ internal static class MoveRegistration
         }
 
         services.TryAddSingleton<StorageOverlapWarning>();
-        services.AddSingleton<OldStoreUsage>();
+        services.AddSingleton<OldStoreUsage>().AddSingleton<IMoveStatus, MoveStatus>();
         services.AddSingleton(static provider => new GranaryMove(provider));
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, MoveInStart>();
         RefuseLaterProviders(services, names);
@@ -80,7 +80,8 @@ internal static class MoveRegistration
         services.AllowClientExceptions().AddStoreCodec().TryAddSingleton<StoreFaultLog>();
         services.AddSingleton(options);
         services.AddSingleton<MoveKeys>().AddSingleton<OldProviders>().AddSingleton<ServingSilos>();
-        services.AddSingleton<DeclaredStates>().AddSingleton<ReminderCopy>();
+        services.AddSingleton<ReminderCopy>();
+        GrainStates.AddTo(services);
         services.AddSingleton(provider => new MovedStorages(moved, options, Old(provider), provider));
         return moved;
     }

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Granary.Client;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Storage;
 using Orleans;
 using Orleans.Runtime;
 using Orleans.Serialization.TypeSystem;
@@ -41,6 +42,7 @@ internal sealed class MovingGrainStorage(
         grainState.State = read.State;
         grainState.ETag = read.ETag;
         grainState.RecordExists = read.RecordExists;
+        storages.Own.ReportRead(grainState);
         if (!read.RecordExists)
         {
             _misses.AddOrUpdate(grainState, keys.Tombstone(storages.Name, stateName, grainId));
@@ -133,6 +135,7 @@ internal sealed class MovingGrainStorage(
         try
         {
             await storages.Old.ReadStateAsync(stateName, grainId, state, cancellationToken);
+            state.RecordExists |= HasUnreportedState(state);
             usage.CountRead(storages.Name, grainId, state.RecordExists);
         }
         catch (Exception failure) when (!cancellationToken.IsCancellationRequested)
@@ -141,4 +144,12 @@ internal sealed class MovingGrainStorage(
             throw;
         }
     }
+
+    // An application's own provider may predate RecordExists. Orleans' providers also have an ETag for a state that has been cleared.
+    private bool HasUnreportedState<T>(GrainState<T> state) =>
+        state is { RecordExists: false, State: not null }
+        && storages.Old.GetType().Assembly.GetName().Name?.StartsWith("Orleans.", StringComparison.Ordinal) is false
+        && storages.Old is not GranaryGrainStorage
+        && state.ETag is { Length: > 0 }
+        && !storages.Serializer.Serialize(state.State).ToMemory().Span.SequenceEqual(storages.Own.SerializeNew<T>().ToMemory().Span);
 }

@@ -39,7 +39,7 @@ internal sealed class OldProviders : IAsyncDisposable, IDisposable
     public StoragePair? Storage(string name)
     {
         var options = _services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(name);
-        if (Choose<IGrainStorage, GranaryGrainStorage>(name, name, options) is not { } old)
+        if (Choose<IGrainStorage, GranaryGrainStorage>(name, name, options, Array.Empty<IStateExtension>()) is not { } old)
         {
             return null;
         }

@@ -2,6 +2,7 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using Granary.Client;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Storage;
 using Granary.Platform;
 using Microsoft.Extensions.Logging;
 using Newtonsoft.Json.Linq;

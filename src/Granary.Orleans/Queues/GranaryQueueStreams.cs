@@ -40,6 +40,7 @@ public static class GranaryQueueStreams
             OrleansInternals.PubSub.Check(builder.Services);
             builder.AddPersistentStreams(name, AdapterOf, static streams => streams.ConfigurePullingAgent(AgentOptions.Configure));
             AddFirst<IOutgoingGrainCallFilter, AgentCallFilter>(builder.Services);
+            OutboxExtension.AddTo(builder.Services);
         }
 
         return builder;

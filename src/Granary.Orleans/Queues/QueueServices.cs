@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Runtime;
 using Orleans.Serialization;
 
 namespace Granary.Orleans.Queues;
@@ -15,6 +16,7 @@ internal sealed class QueueServices
     private readonly StoreBatcher _batcher;
     private readonly StoreFaultLog _faults;
     private volatile QueueLayout? _layout;
+    private QueueWriter[] _writers = [];
 
     public QueueServices(
         [ServiceKey] string name,
@@ -61,7 +63,34 @@ internal sealed class QueueServices
     public QueueLayout Layout
     {
         get => _layout ?? throw new InvalidOperationException($"The stream provider '{Name}' has not started. Start the host first.");
-        set => _layout = value;
+        set
+        {
+            _writers = [.. Enumerable.Range(0, value.Count).Select(queue => new QueueWriter(this, queue))];
+            _layout = value;
+        }
+    }
+
+    public QueueWriter WriterOf(StreamId stream)
+    {
+        var queue = Layout.QueueOf(stream);
+        return _writers[queue];
+    }
+
+    /// <summary>Serializes the items of one call, with a copy of its request context.</summary>
+    public StoredMessage NewMessage<T>(StreamId streamId, IEnumerable<T> events, Dictionary<string, object>? requestContext)
+    {
+        object[] items = [.. events.Select(static item => (object?)item ?? throw new ArgumentException("An item must not be null."))];
+        var depth = HandlerDepth.TakeFrom(requestContext);
+        var context = requestContext is { Count: > 0 } ? Serializer.SerializeToArray(requestContext) : null;
+        var message = new StoredMessage(items.Length, Serializer.SerializeToArray(items), context) { Depth = depth };
+        if (message.Bytes > QueueWriter.MaxMessageBytes)
+        {
+            throw new ArgumentException(
+                $"The items for {streamId} have {message.Bytes} bytes, and one call may publish {QueueWriter.MaxMessageBytes}. " +
+                "Split the batch, or store the data elsewhere and publish a reference.");
+        }
+
+        return message;
     }
 
     public Task<TxnResult> Write(StoreWrite write, CancellationToken cancellationToken) =>

@@ -8,7 +8,7 @@ namespace Granary.Orleans.Queues;
 /// <summary>Writes this process's messages to one queue. It is thread-safe.</summary>
 /// <remarks>
 /// A stream has one write in flight, and the messages that arrive meanwhile form its next entry. So they keep their order even if their
-/// producer does not await each, and no two entries of a stream have the same revision.
+/// producer does not await each. An entry claims its stream, so no two entries of a stream have the same revision.
 /// </remarks>
 internal sealed class QueueWriter(QueueServices services, int queue)
 {
@@ -28,7 +28,7 @@ internal sealed class QueueWriter(QueueServices services, int queue)
     private readonly Lock _gate = new();
 
     // Has a stream while it is being written.
-    private readonly Dictionary<StreamId, Queue<Pending>> _waiting = [];
+    private readonly Dictionary<StreamId, WaitingMessages> _waiting = [];
 
     // The streams for which a handler has waited in vain. No other waits for them until they take a write again, because a grain whose
     // every delivery waited would let its other deliveries time out.
@@ -37,6 +37,20 @@ internal sealed class QueueWriter(QueueServices services, int queue)
     /// <summary>Completes when the message is stored.</summary>
     public Task Add(StreamId stream, StoredMessage message) =>
         QueueSpans.HasListeners ? AddInSpan(stream, message) : Enqueue(stream, new Pending(QueueSpans.WithTrace(message)));
+
+    /// <summary>Returns the write of an entry for another txn, when the stream's earlier messages have been written.</summary>
+    public async Task<StoreWrite> Prepare(StreamId stream, StoredMessage[] messages, CancellationToken cancellationToken)
+    {
+        Task earlier;
+        lock (_gate)
+        {
+            earlier = _waiting.GetValueOrDefault(stream)?.Last.Stored.Task ?? Task.CompletedTask;
+        }
+
+        // Their producers learn of their failures.
+        await Task.WhenAny(earlier).WaitAsync(cancellationToken);
+        return await Admit(stream, messages, Stopwatch.GetTimestamp());
+    }
 
     private async Task AddInSpan(StreamId stream, StoredMessage message)
     {
@@ -58,11 +72,12 @@ internal sealed class QueueWriter(QueueServices services, int queue)
         {
             if (_waiting.TryGetValue(stream, out var others))
             {
-                others.Enqueue(pending);
+                others.Messages.Enqueue(pending);
+                others.Last = pending;
                 return pending.Stored.Task;
             }
 
-            _waiting[stream] = new Queue<Pending>([pending]);
+            _waiting[stream] = new WaitingMessages(pending);
         }
 
         // Not awaited: it reports each outcome to its caller, and ends when the stream has no message left.
@@ -76,11 +91,9 @@ internal sealed class QueueWriter(QueueServices services, int queue)
         {
             try
             {
-                var value = services.Serializer.SerializeToArray(new StoredEntry(stream, [.. entry.Select(static one => one.Message)]));
-                var charge = Charge.Of(stream, value.Length);
                 Activity.Current = entry[0].Trace is { IsStopped: false } trace ? trace : null;
-                await Admit(stream, charge, entry[0]);
-                await services.Write(StoreWrite.Put(services.Keys.NewEntry(queue, charge), value), CancellationToken.None);
+                var write = await Admit(stream, [.. entry.Select(static one => one.Message)], entry[0].AddedAt);
+                await services.Write(write, CancellationToken.None);
                 entry.ForEach(static pending => pending.Stored.SetResult());
             }
             catch (Exception exception)
@@ -90,12 +103,15 @@ internal sealed class QueueWriter(QueueServices services, int queue)
         }
     }
 
-    private async ValueTask Admit(StreamId stream, Charge charge, Pending first)
+    // Returns the write of an entry, once the limits allow it.
+    private async ValueTask<StoreWrite> Admit(StreamId stream, StoredMessage[] messages, long addedAt)
     {
-        var depth = first.Message.Depth;
+        var value = services.Serializer.SerializeToArray(new StoredEntry(stream, messages));
+        var charge = Charge.Of(stream, value.Length);
+        var depth = messages.Max(static message => message.Depth);
         while (await services.Limits.TryAdmit(queue, stream, charge, depth) is { } refusal)
         {
-            if (depth == 0 || !MayWait(stream, first))
+            if (depth == 0 || !MayWait(stream, addedAt))
             {
                 services.Metrics.CountRejection(services.Name);
                 throw refusal;
@@ -108,11 +124,13 @@ internal sealed class QueueWriter(QueueServices services, int queue)
         {
             _full.TryRemove(stream, out _);
         }
+
+        return StoreWrite.Put(services.Keys.NewEntry(queue, charge), value) with { Claims = [stream.FullKey] };
     }
 
-    private bool MayWait(StreamId stream, Pending first)
+    private bool MayWait(StreamId stream, long addedAt)
     {
-        if (Stopwatch.GetElapsedTime(first.AddedAt) < HandlerWait)
+        if (Stopwatch.GetElapsedTime(addedAt) < HandlerWait)
         {
             return !_full.ContainsKey(stream);
         }
@@ -131,7 +149,7 @@ internal sealed class QueueWriter(QueueServices services, int queue)
     {
         lock (_gate)
         {
-            var waiting = _waiting[stream];
+            var waiting = _waiting[stream].Messages;
             if (!waiting.TryDequeue(out var first))
             {
                 _waiting.Remove(stream);
@@ -149,6 +167,14 @@ internal sealed class QueueWriter(QueueServices services, int queue)
 
             return entry;
         }
+    }
+
+    private sealed class WaitingMessages(Pending first)
+    {
+        public Queue<Pending> Messages { get; } = new([first]);
+
+        /// <summary>The newest message, also when it is in flight.</summary>
+        public Pending Last { get; set; } = first;
     }
 
     private sealed record Pending(StoredMessage Message)

@@ -16,10 +16,16 @@ namespace Granary.Orleans.Storage;
 /// </remarks>
 internal sealed class GranaryGrainStorage(
     string name, GranaryGrainStorageOptions options, IGranaryClient client, IOptions<ClusterOptions> cluster, IActivatorProvider activators,
-    StoreFaultLog faults) : IGrainStorage
+    StoreFaultLog faults, IEnumerable<IStateExtension>? extensions = null) : IGrainStorage
 {
+    // Each further attempt needs a unique value to have been released in between.
+    private const int MaxAttempts = 10;
+
+    private readonly IStateExtension[] _extensions = [.. extensions ?? []];
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
     private readonly StateSizeLimit _sizeLimit = new(options.PieceBytes, faults);
+
+    public string Name => name;
 
     /// <summary>The prefix of this provider's keys.</summary>
     public string Prefix { get; } = $"{PrefixOf(cluster.Value.ServiceId)}{Uri.EscapeDataString(name)}/";
@@ -34,41 +40,33 @@ internal sealed class GranaryGrainStorage(
 
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
-        var keys = KeysOf(stateName, grainId);
-        var stored = await _batcher.Get(keys.State, cancellationToken);
-        if (stored is { Value.IsEmpty: true })
+        if (await Read(KeysOf(stateName, grainId).State, cancellationToken) is { } stored)
         {
-            stored = await ReadWithChunks(keys, cancellationToken);
+            grainState.State = Deserialize<T>(stored);
+            grainState.ETag = ETags.Of(stored.ModRevision);
+            grainState.RecordExists = true;
         }
-
-        if (stored is null)
+        else
         {
             Reset(grainState);
-            return;
         }
 
-        grainState.State = StateDeserialization.Read<T>(options, new BinaryData(stored.Value.Memory));
-        grainState.ETag = ETags.Of(stored.ModRevision);
-        grainState.RecordExists = true;
+        ReportRead(grainState);
     }
 
     public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         WriteStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
     public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken) =>
-        WriteStateAsync(stateName, grainId, grainState, guards: [], cancellationToken);
+        Write(KeysOf(stateName, grainId), grainId, grainState, ChangeKind.Write, cancellationToken);
 
-    /// <summary>Also throws <see cref="InconsistentStateException"/> if one of the guards does not hold.</summary>
-    public async Task WriteStateAsync<T>(
+    /// <summary>Stores a moved state. It also throws <see cref="InconsistentStateException"/> if a guard does not hold.</summary>
+    public Task WriteStateAsync<T>(
         string stateName, GrainId grainId, IGrainState<T> grainState, Condition[] guards, CancellationToken cancellationToken)
     {
-        var keys = KeysOf(stateName, grainId) with { Guards = guards };
-        var value = options.GrainStorageSerializer.Serialize(grainState.State).ToMemory();
-        var writing = value.Length <= options.PieceBytes
-            ? Replace(keys, grainState.ETag, StoreWrite.Put(keys.State, value), cancellationToken)
-            : WriteInChunks(keys, grainState.ETag, value, cancellationToken);
-        grainState.ETag = ETags.Of(await faults.Observe(writing));
-        grainState.RecordExists = true;
+        var keys = KeysOf(stateName, grainId);
+        var guarded = keys.With(new StoreWrite(keys.State, ValueBytes: 0) { If = guards });
+        return Write(guarded, grainId, grainState, ChangeKind.Move, cancellationToken);
     }
 
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -77,8 +75,78 @@ internal sealed class GranaryGrainStorage(
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
         var keys = KeysOf(stateName, grainId);
-        await Replace(keys, grainState.ETag, new StoreWrite(keys.State, ValueBytes: 0, Op.Delete(keys.State)), cancellationToken);
+        var change = new StateChange<T>(this, keys.State, grainId, grainState, ChangeKind.Clear);
+        var further = Begin(change);
+        if (grainState.ETag is null && further?.Exists(static one => one.MustHappenOnce) is true)
+        {
+            // Clearing a missing state leaves no trace that would settle an unknown outcome, so an empty one is written first.
+            Reset(grainState);
+            await Write(keys, grainId, grainState, ChangeKind.Placeholder, cancellationToken);
+            further = Begin(change);
+        }
+
+        var etag = grainState.ETag;
+        keys = further is null ? keys : await Prepare(keys, further, cancellationToken);
+        await Replace(keys, etag, new StoreWrite(keys.State, ValueBytes: 0, Op.Delete(keys.State)), cancellationToken);
+        further?.ForEach(static one => one.OnStored(etag: null));
         Reset(grainState);
+    }
+
+    /// <summary>Returns a state's key-value, with the content of its chunks if it has any.</summary>
+    public async Task<KeyValue?> Read(Bytes key, CancellationToken cancellationToken)
+    {
+        var stored = await _batcher.Get(key, cancellationToken);
+        return stored is { Value.IsEmpty: true } ? await ReadAt(key, revision: 0, cancellationToken) : stored;
+    }
+
+    /// <summary>The same as of a revision, or for 0 of the current one.</summary>
+    public async Task<KeyValue?> ReadAt(Bytes key, long revision, CancellationToken cancellationToken)
+    {
+        var keys = new StateKeys(key);
+        var at = new RangeOptions { Revision = revision };
+        Bytes incomplete = default;
+        while (true)
+        {
+            var read = await client.Txn().Then(Op.Range(keys.State, at), Op.Range(keys.Reference, at)).CommitAsync(cancellationToken);
+            var state = read.Results[0].Range!.KeyValues.SingleOrDefault();
+            if (state is null || read.Results[1].Range!.KeyValues is not [var reference])
+            {
+                return state;
+            }
+
+            if (await Chunks.Read(reference.Value, at, cancellationToken) is { } value)
+            {
+                return state with { Value = value };
+            }
+
+            // Usually the state has been replaced during the read.
+            incomplete = reference.Value != incomplete ? reference.Value : throw new InvalidOperationException(
+                $"The chunks of {keys.State} are incomplete: they were modified outside this provider.");
+        }
+    }
+
+    public T? Deserialize<T>(KeyValue stored) => StateDeserialization.Read<T>(options, new BinaryData(stored.Value.Memory));
+
+    /// <summary>Returns a new state of a type, as this provider would store it.</summary>
+    public BinaryData SerializeNew<T>() => options.GrainStorageSerializer.Serialize(activators.GetActivator<T>().Create());
+
+    /// <inheritdoc cref="IStateExtension.OnRead"/>
+    public void ReportRead(object grainState)
+    {
+        foreach (var extension in _extensions)
+        {
+            extension.OnRead(grainState);
+        }
+    }
+
+    private static async Task<StateKeys> Prepare(StateKeys keys, List<IFurtherOperations> further, CancellationToken cancellationToken)
+    {
+        foreach (var one in further)
+        {
+            keys = keys.With(await one.Prepare(cancellationToken));
+        }
+
+        return keys;
     }
 
     private static Condition IsCurrent(StateKeys keys, string? etag) =>
@@ -91,33 +159,54 @@ internal sealed class GranaryGrainStorage(
         grainState.RecordExists = false;
     }
 
-    private async Task<KeyValue?> ReadWithChunks(StateKeys keys, CancellationToken cancellationToken)
+    private List<IFurtherOperations>? Begin<T>(StateChange<T> change)
     {
-        Bytes incomplete = default;
-        while (true)
+        List<IFurtherOperations>? further = null;
+        foreach (var extension in _extensions)
         {
-            var read = await client.Txn().Then(Op.Range(keys.State), Op.Range(keys.Reference)).CommitAsync(cancellationToken);
-            var state = read.Results[0].Range!.KeyValues.SingleOrDefault();
-            if (state is null || read.Results[1].Range!.KeyValues is not [var reference])
+            if (extension.Begin(change) is { } operations)
             {
-                return state;
+                further ??= [];
+                further.Add(operations);
             }
+        }
 
-            if (await Chunks.Read(reference.Value, cancellationToken) is { } value)
+        return further;
+    }
+
+    private async Task Write<T>(StateKeys keys, GrainId grainId, IGrainState<T> state, ChangeKind kind, CancellationToken cancellationToken)
+    {
+        var etag = state.ETag;
+        var further = Begin(new StateChange<T>(this, keys.State, grainId, state, kind));
+        var value = options.GrainStorageSerializer.Serialize(state.State).ToMemory();
+        keys = further is null ? keys : await Prepare(keys, further, cancellationToken);
+        for (var attempt = 1; ; attempt++)
+        {
+            try
             {
-                return state with { Value = value };
+                var writing = value.Length <= options.PieceBytes
+                    ? Replace(keys, etag, StoreWrite.Put(keys.State, value), cancellationToken)
+                    : WriteInChunks(keys, etag, value, cancellationToken);
+                state.ETag = ETags.Of(await faults.Observe(writing));
+                state.RecordExists = true;
+                further?.ForEach(one => one.OnStored(state.ETag));
+                return;
             }
-
-            // Usually the state has been replaced during the read.
-            incomplete = reference.Value != incomplete ? reference.Value : throw new InvalidOperationException(
-                $"The chunks of {keys.State} are incomplete: they were modified outside this provider.");
+            catch (InconsistentStateException conflict) when (further is not null && conflict.StoredEtag == etag)
+            {
+                var mayRetry = await Task.WhenAll(further.Select(one => one.ResolveConflict(cancellationToken)));
+                if (!mayRetry.Contains(true) || attempt == MaxAttempts)
+                {
+                    throw;
+                }
+            }
         }
     }
 
     private async Task<long> Replace(StateKeys keys, string? etag, StoreWrite write, CancellationToken cancellationToken)
     {
-        Condition[] conditions = [IsCurrent(keys, etag), When.IsMissing(keys.Reference), .. keys.Guards];
-        var replaced = await _batcher.Write(write with { If = conditions }, cancellationToken);
+        write = write with { If = [IsCurrent(keys, etag), When.IsMissing(keys.Reference)] };
+        var replaced = await _batcher.Write(keys.Further is null ? write : write.With(keys.Further), cancellationToken);
         return replaced.HasSucceeded
             ? replaced.Revision
             : await ReplaceChunks(keys, etag, client.Txn().Then(write.Then).Then(Op.Delete(keys.Reference)), cancellationToken);
@@ -142,7 +231,8 @@ internal sealed class GranaryGrainStorage(
         }
 
         var replaced = await txn
-            .If([IsCurrent(keys, etag), When.ModRevision(keys.Reference) == (reference?.ModRevision ?? 0), .. keys.Guards])
+            .If([IsCurrent(keys, etag), When.ModRevision(keys.Reference) == (reference?.ModRevision ?? 0), .. keys.Further?.If ?? []])
+            .Then(keys.Further?.Then ?? [])
             .Else(Op.Range(keys.State, new RangeOptions { KeysOnly = true }))
             .CommitAsync(cancellationToken);
         if (!replaced.HasSucceeded)
@@ -160,7 +250,9 @@ internal sealed class GranaryGrainStorage(
     {
         public Bytes Reference => (byte[])[.. State.Span[..^"state".Length], .. "pieces"u8];
 
-        /// <summary>Conditions on other keys, which a write needs in addition to its ETag.</summary>
-        public Condition[] Guards { get; init; } = [];
+        /// <summary>Conditions and operations on other keys, which belong to the txn that replaces the state.</summary>
+        public StoreWrite? Further { get; init; }
+
+        public StateKeys With(StoreWrite part) => this with { Further = Further?.With(part) ?? part };
     }
 }

@@ -20,5 +20,11 @@ internal static class GranaryStorageServices
             DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>();
         services.TryAddSingleton<StoreFaultLog>();
         RecoveryWatch.AddTo(services);
+        services.TryAddSingleton<DeclaredStates>();
+        services.TryAddSingleton<StoredStates>();
+        services.AddSingleton(new GranaryStorageName(name));
     }
 }
+
+/// <summary>Registered once for each grain storage that keeps its states in Granary.</summary>
+internal sealed record GranaryStorageName(string Name);

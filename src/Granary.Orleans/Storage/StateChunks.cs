@@ -19,12 +19,17 @@ internal sealed class StateChunks(IGranaryClient client, string prefix, int chun
     public KeyRange KeysOf(Bytes reference) => KeyRange.Prefix(PrefixOf(Parse(reference).Id));
 
     /// <summary>Returns null if chunks are missing. They never change, so the reads need no revision that a compaction removes.</summary>
-    public async Task<byte[]?> Read(Bytes reference, CancellationToken cancellationToken)
+    public async Task<byte[]?> Read(Bytes reference, RangeOptions at, CancellationToken cancellationToken)
     {
         var (id, bytes) = Parse(reference);
         using var joined = new MemoryStream(bytes);
-        for (var i = 0; joined.Length < bytes && await client.GetAsync(KeyOf(id, i), cancellationToken) is { } chunk; i++)
+        for (var i = 0; joined.Length < bytes; i++)
         {
+            if ((await client.RangeAsync(KeyOf(id, i), at, cancellationToken)).KeyValues is not [var chunk])
+            {
+                return null;
+            }
+
             joined.Write(chunk.Value.Span);
         }
 

@@ -114,6 +114,16 @@ public sealed class MovingGrainStorageTests(BothServers servers)
         Assert.Equal([1], (await Read(storage)).State!.Bytes);
     }
 
+    [Fact]
+    public async Task A_state_moves_from_a_provider_that_reports_it_only_by_its_ETag()
+    {
+        await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
+        _old.State = new Blob([1]);
+        _old.SetsRecordExists = false;
+
+        Assert.True((await Read(Storage(client))).RecordExists);
+    }
+
     private static async Task<GrainState<Blob>> Read(MovingGrainStorage storage)
     {
         var state = new GrainState<Blob>();
@@ -137,6 +147,8 @@ public sealed class MovingGrainStorageTests(BothServers servers)
 
         public Func<Task>? DuringNextRead { get; set; }
 
+        public bool SetsRecordExists { get; set; } = true;
+
         public int Reads { get; private set; }
 
         public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
@@ -146,7 +158,8 @@ public sealed class MovingGrainStorageTests(BothServers servers)
             Reads++;
             await (during?.Invoke() ?? Task.CompletedTask);
             grainState.State = (T?)(object?)State;
-            grainState.RecordExists = State is not null;
+            grainState.RecordExists = SetsRecordExists && State is not null;
+            grainState.ETag = State is null ? null : "old";
         }
 
         public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) => throw new NotSupportedException();

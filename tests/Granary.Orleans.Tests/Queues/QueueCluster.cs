@@ -31,6 +31,8 @@ internal sealed class QueueCluster(string address) : IAsyncDisposable
 
     public string Prefix => $"orleans/{_id}/queues/{GranaryQueueStreams.ProviderName}/";
 
+    public string IndexPrefix => $"orleans/{_id}/indexes/";
+
     public string PubSubPrefix => $"orleans/{_id}/storage/PubSubStore/";
 
     public DeadLetters Letters => Services.GetRequiredService<DeadLetters>();
@@ -160,6 +162,14 @@ internal sealed class QueueCluster(string address) : IAsyncDisposable
         }
 
         await provider.ExecuteCommand((int)PersistentStreamProviderCommand.StartAgents, arg: null);
+    }
+
+    /// <param name="ungraceful">Cuts the stop short.</param>
+    public async Task Stop(IHost host, CancellationToken ungraceful)
+    {
+        _hosts.Remove(host);
+        await host.StopAsync(ungraceful).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        host.Dispose();
     }
 
     public async Task Stop(IHost host)

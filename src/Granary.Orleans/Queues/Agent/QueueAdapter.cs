@@ -17,7 +17,6 @@ namespace Granary.Orleans.Queues.Agent;
 internal sealed class QueueAdapter(QueueServices services, IServiceProvider host) : IQueueAdapterFactory, IQueueAdapter, IQueueAdapterCache
 {
     private readonly Lazy<RequiredSubscribers> _required = new(() => new RequiredSubscribers(services, host));
-    private QueueWriter[] _writers = [];
 
     public string Name => services.Name;
 
@@ -37,7 +36,6 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
             ? TimeSpan.Zero
             : host.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.MaxJoinAttemptTime;
         services.Layout = await StartRetries.Run(Open, StartRetries.IsOutage, retryTime, services.Logger, cancellationToken);
-        _writers = [.. Enumerable.Range(0, services.Layout.Count).Select(queue => new QueueWriter(services, queue))];
         return this;
 
         Task<QueueLayout> Open() => QueueLayout.Open(services, () => IsOnlySilo(cancellationToken), cancellationToken);
@@ -58,18 +56,8 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
             throw new ArgumentException("The store assigns the token of an item. Pass none.", nameof(token));
         }
 
-        object[] items = [.. events.Select(static item => (object?)item ?? throw new ArgumentException("An item must not be null."))];
-        var depth = HandlerDepth.TakeFrom(requestContext);
-        var context = requestContext is { Count: > 0 } ? services.Serializer.SerializeToArray(requestContext) : null;
-        var message = new StoredMessage(items.Length, services.Serializer.SerializeToArray(items), context) { Depth = depth };
-        if (message.Bytes > QueueWriter.MaxMessageBytes)
-        {
-            throw new ArgumentException(
-                $"The items for {streamId} have {message.Bytes} bytes, and one call may publish {QueueWriter.MaxMessageBytes}. " +
-                "Split the batch, or store the data elsewhere and publish a reference.");
-        }
-
-        return items.Length == 0 ? Task.CompletedTask : _writers[services.Layout.QueueOf(streamId)].Add(streamId, message);
+        var message = services.NewMessage(streamId, events, requestContext);
+        return message.Count == 0 ? Task.CompletedTask : services.WriterOf(streamId).Add(streamId, message);
     }
 
     // Each time that an agent takes a queue, it asks for the cache first, and then for the receiver, both in its own turn.

@@ -8,7 +8,7 @@ using Orleans.Providers;
 using Orleans.Runtime;
 using Orleans.Storage;
 
-namespace Granary.Orleans.Moving;
+namespace Granary.Orleans.Storage;
 
 /// <summary>Finds the names and types of a grain's states in its class, without activating it.</summary>
 /// <remarks>Event sourcing and transactions are optional packages, so their types are known by name.</remarks>

@@ -1,0 +1,50 @@
+using System.Collections.Concurrent;
+using Granary.Client;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Storage;
+
+/// <summary>Reads a service's states by their keys, in whichever of its grain storages they are.</summary>
+internal sealed class StoredStates(
+    IOptions<ClusterOptions> cluster, IOptionsMonitor<GranaryGrainStorageOptions> options, IServiceProvider services)
+{
+    private const string Suffix = "/state";
+
+    private readonly string _prefix = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId);
+    private readonly ConcurrentDictionary<string, GranaryGrainStorage> _readers = new();
+
+    /// <summary>Whether no state may still be in the provider from which the application is moving.</summary>
+    public async ValueTask<bool> AreAllHere(CancellationToken cancellationToken) =>
+        services.GetService<IMoveStatus>() is not { } move || await move.IsFinished(cancellationToken);
+
+    public bool IsInGranary(string storage) => services.GetServices<GranaryStorageName>().Contains(new GranaryStorageName(storage));
+
+    /// <summary>Returns the prefix of one state of all grains of a type.</summary>
+    public string FolderOf(string storage, string stateName, GrainType type) =>
+        $"{_prefix}{Uri.EscapeDataString(storage)}/{Uri.EscapeDataString(stateName)}/{type}/";
+
+    public string FolderOf(StateAddress address) => FolderOf(address.Storage.Name, address.StateName, address.Grain.Type);
+
+    /// <summary>Returns null for a key under the service's storage prefix that is not that of a state.</summary>
+    public StateAddress? Parse(Bytes key)
+    {
+        var text = key.ToString()[_prefix.Length..];
+        var parts = text.EndsWith(Suffix, StringComparison.Ordinal) ? text[..^Suffix.Length].Split('/', 4) : [];
+        if (parts is not [var storage, var name, var type, var id])
+        {
+            return null;
+        }
+
+        var grain = GrainId.Create(GrainType.Create(type), IdSpan.Create(id));
+        return new StateAddress(ReaderOf(Uri.UnescapeDataString(storage)), Uri.UnescapeDataString(name), grain);
+    }
+
+    // The registered provider may be wrapped by the application, or by a move.
+    private GranaryGrainStorage ReaderOf(string name) => _readers.GetOrAdd(name, name =>
+        ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, name, options.Get(name), Array.Empty<IStateExtension>()));
+}
+
+internal sealed record StateAddress(GranaryGrainStorage Storage, string StateName, GrainId Grain);
