@@ -16,7 +16,8 @@ internal interface ICartGrain : IGrainWithStringKey
 }
 
 /// <summary>A customer's cart. It publishes its order to a queue stream, and a reminder empties it if it is abandoned.</summary>
-internal sealed class CartGrain(IGranaryClient store, IConfiguration configuration) : SavingGrain<CartGrain.Cart>, ICartGrain, IRemindable
+internal sealed class CartGrain(IGranaryClient store, GranaryOutbox outbox, IConfiguration configuration)
+    : SavingGrain<CartGrain.Cart>, ICartGrain, IRemindable
 {
     private const string Expiry = "expiry";
 
@@ -37,14 +38,14 @@ internal sealed class CartGrain(IGranaryClient store, IConfiguration configurati
         return true;
     }
 
-    // If the cart cannot be emptied, the customer's retry publishes the order again, with the same ID.
+    // One txn empties the cart and publishes its order.
     public async Task<Order?> CheckOut()
     {
         var order = State.Order;
         if (order is not null)
         {
             var streams = this.GetStreamProvider(GranaryQueueStreams.ProviderName);
-            await streams.GetStream<Order>(ShippingGrain.Namespace, this.GetPrimaryKeyString()).OnNextAsync(order);
+            outbox.Add(streams.GetStream<Order>(ShippingGrain.Namespace, this.GetPrimaryKeyString()), order);
             await Empty();
         }
 

@@ -4,7 +4,7 @@ using Granary.Samples.Shop;
 using OpenTelemetry;
 
 var builder = WebApplication.CreateBuilder(args);
-builder.UseOrleans(silo => silo.UseGranary());
+builder.UseOrleans(silo => silo.UseGranary().AddGranaryIndex<CartGrain.Cart>("cents", cart => cart.Order?.Cents));
 if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
 {
     builder.Services.AddOpenTelemetry().WithTracing(tracing => tracing.AddSource("Microsoft.AspNetCore")).UseOtlpExporter();
@@ -15,6 +15,15 @@ app.MapHealthChecks("/health");
 app.MapPut("/prices/{product}/{cents:int:min(0)}", async (string product, int cents, IGranaryClient store, CancellationToken aborted) =>
     (await store.PutAsync(ProductGrain.Prefix + product, $"{cents}", cancellationToken: aborted)).Revision);
 app.MapGet("/prices/{product}", (string product, IGrainFactory grains) => grains.GetGrain<IProductGrain>(product).PriceHistory());
+app.MapGet("/customers", async (string? prefix, string? page, GrainStates states, CancellationToken aborted) =>
+{
+    var found = await states.List<CartGrain.Cart>(typeof(CartGrain), prefix ?? "").WithoutStates().GetPageAsync(100, page, aborted);
+    return new { Customers = found.Items.Select(cart => cart.GrainId.Key.ToString()), NextPage = found.NextToken };
+});
+app.MapGet("/carts", (long minCents, GrainStates states, CancellationToken aborted) => states
+    .FindInRange<CartGrain.Cart>("cents", from: minCents)
+    .Take(100)
+    .ToDictionaryAsync(cart => cart.GrainId.Key.ToString(), cart => cart.State!.Order!.Cents, cancellationToken: aborted));
 app.MapGet("/carts/{customer}", (string customer, IGrainFactory grains) => grains.GetGrain<ICartGrain>(customer).Products());
 app.MapPost("/carts/{customer}/{product}", async (string customer, string product, IGrainFactory grains, CancellationToken aborted) =>
     await grains.GetGrain<ICartGrain>(customer).TryAdd(product, aborted) ? Results.NoContent() : Results.NotFound("It has no price."));

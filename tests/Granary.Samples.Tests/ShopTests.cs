@@ -89,6 +89,8 @@ public sealed class ShopTests : SampleTest
     private static async Task Buy(HttpClient instance, HttpClient other)
     {
         await FillCart(instance);
+        Assert.Equal("""{"1":250}""", await other.GetStringAsync("/carts?minCents=250", Cancellation));
+        Assert.Equal("""{"customers":["1"],"nextPage":null}""", await other.GetStringAsync("/customers", Cancellation));
         (await other.PostAsync("/orders/1", content: null, Cancellation)).EnsureSuccessStatusCode();
         await AwaitText(instance, "/orders/1", "\"products\":[\"tea\"],\"cents\":250");
         await AwaitText(other, "/prices/tea", "\"250\"");
