@@ -48,6 +48,7 @@ internal static class BenchCommand
         CompareCommand.CreateInProcess(),
         CompareCommand.CreateOrleans(),
         CompareCommand.CreateQueues(),
+        CompareCommand.CreateIndexes(),
         ApplicationCommands.CreateGrains(),
         ApplicationCommands.CreateRecovery(),
         StoresCommand.Create(),

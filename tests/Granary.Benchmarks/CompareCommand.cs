@@ -311,6 +311,17 @@ internal static class CompareCommand
             new OrleansComparison(ShortRounds(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
     }
 
+    public static Command CreateIndexes()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "indexes",
+            "Compare indexes and the outbox with plain reads and writes, with a million states.",
+            [rounds],
+            (parsed, quick, report, token) =>
+                new IndexComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 100_000 : 1_000_000, report).Run(token));
+    }
+
     public static Command CreateQueues()
     {
         var rounds = RoundsOption();
