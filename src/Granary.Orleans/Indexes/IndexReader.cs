@@ -1,6 +1,8 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using Granary.Client;
+using Granary.Orleans.Batching;
 using Granary.Orleans.Clustering;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.Options;
@@ -20,6 +22,8 @@ internal sealed class IndexReader(
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
     private static readonly RangeOptions KeysOnly = new() { KeysOnly = true };
 
+    // Concurrent queries share a txn, and so the reads that show whether the index is complete.
+    private readonly ConcurrentDictionary<StateIndex, BatchQueue<Operation, Listing>> _queues = new();
     private readonly string _membershipVersion = new MembershipKeys(cluster.Value.ClusterId).Version;
 
     /// <summary>Reads the first entries of a range, for a query whose values are of a <paramref name="kind"/>.</summary>
@@ -28,15 +32,16 @@ internal sealed class IndexReader(
     {
         var start = Stopwatch.GetTimestamp();
         var listing = Op.Range(range, new RangeOptions { Limit = limit, KeysOnly = true });
+        var bytes = range.Key.Length + range.End.Length;
         while (true)
         {
-            var (status, record, read) = await ReadWithStatus(index, [listing], cancellationToken);
+            var (status, record, read) = await _queues.GetOrAdd(index, NewQueue).Run(listing, range.Key, bytes, cancellationToken);
             if (status.IsComplete)
             {
                 return kind is { } asked && (record.Kind ?? index.Kind) is { } held && held != asked
                     ? throw new ArgumentException(
                         $"The {index} has {IndexValues.DescribeKind(held)}, but the query has {IndexValues.DescribeKind(asked)}.")
-                    : read.Results[0].Range!;
+                    : read;
             }
 
             var isBlocked = record.Error is not null || silos.Latest?.Coverage[index].SiloWithout is not null;
@@ -65,6 +70,20 @@ internal sealed class IndexReader(
             _ => $"is being built: {record.IndexedStates} states so far.",
         };
         return new IndexStatus(isComplete, $"The {index} {description}", record.Duplicates);
+    }
+
+    private BatchQueue<Operation, Listing> NewQueue(StateIndex index)
+    {
+        return new(ReadOne, ReadAll, () => client.Txn().Calls.CallTimeout, TimeProvider.System);
+
+        async Task<Listing> ReadOne(Operation listing, CancellationToken token) => (await ReadAll([listing], token)).Single();
+
+        async Task<IEnumerable<Listing>> ReadAll(IEnumerable<Operation> listings, CancellationToken token)
+        {
+            Operation[] all = [.. listings];
+            var (status, record, read) = await ReadWithStatus(index, all, token);
+            return read.Results.Take(all.Length).Select(result => new Listing(status, record, result.Range!));
+        }
     }
 
     // A silo without the index may have joined, and written, before this one is notified. Granary's own table shows that in the same txn.
@@ -96,4 +115,6 @@ internal sealed class IndexReader(
             return (status, record, read);
         }
     }
+
+    private sealed record Listing(IndexStatus Status, IndexRecord Record, RangeResult Entries);
 }

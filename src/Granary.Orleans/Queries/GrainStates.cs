@@ -15,11 +15,13 @@ public sealed class GrainStates
 {
     private readonly IServiceProvider _services;
     private readonly IndexKeys _keys;
+    private readonly Dictionary<(Type, string), StateIndex> _indexes;
 
     private GrainStates(IServiceProvider services)
     {
         _services = services;
         _keys = services.GetRequiredService<IndexKeys>();
+        _indexes = services.GetServices<StateIndex>().ToDictionary(static index => (index.StateType, index.Name));
     }
 
     /// <summary>Lists the grains of a class that have a stored state, in the order of their keys in the store.</summary>
@@ -123,6 +125,6 @@ public sealed class GrainStates
     }
 
     private StateIndex IndexOf<TState>(string name) =>
-        _services.GetServices<StateIndex>().FirstOrDefault(index => index.StateType == typeof(TState) && index.Name == name)
+        _indexes.GetValueOrDefault((typeof(TState), name))
         ?? throw new ArgumentException($"{typeof(TState).Name} has no index '{name}'. Declare it with AddGranaryIndex.", nameof(name));
 }
