@@ -1,5 +1,7 @@
-# Three instances of the shop, each with a replica of its store. Push the image, set image: below, and apply this file:
+# Three instances of the shop, each with a replica of its store. Push the image, name the backup's bucket, set image: below, and apply this file:
 #   dotnet publish samples/Shop -r linux-x64 -t:PublishContainer -p:ContainerRegistry=YOUR_REGISTRY
+#   kubectl create secret generic shop-backup --from-literal=Granary__BackupUrl=s3://YOUR_BUCKET/shop \
+#     --from-literal=AWS_REGION=... --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=...
 # Once the cluster runs, change Granary__InitialClusterState to existing, so that a pod with an empty volume never founds a cluster.
 apiVersion: v1
 kind: Service
@@ -34,6 +36,7 @@ spec:
   ingress:
     - ports:
         - { port: web }
+        - { port: metrics }
     - from:
         - podSelector:
             matchLabels: { app: shop }
@@ -61,6 +64,7 @@ spec:
   template:
     metadata:
       labels: { app: shop }
+      annotations: { prometheus.io/scrape: "true", prometheus.io/port: "2381" }
     spec:
       # The application may take 30 s to stop, and its store may then wait as long for the other instances.
       terminationGracePeriodSeconds: 75
@@ -89,8 +93,14 @@ spec:
             - { name: Granary__InitialCluster__2, value: "shop-2=https://shop-2.shop-peers:2380" }
             - { name: Granary__InitialClusterState, value: "new" }
             - { name: Granary__PeerAutoTls, value: "true" }
+            - { name: Granary__ListenMetricsUrls, value: "http://[::]:2381" }
+            # The shop has no Orleans clients.
+            - { name: Orleans__Endpoints__GatewayPort, value: "0" }
+          envFrom:
+            - secretRef: { name: shop-backup }
           ports:
             - { name: web, containerPort: 8080 }
+            - { name: metrics, containerPort: 2381 }
           # Not for liveness: a restart does not bring back a quorum.
           readinessProbe:
             httpGet: { path: /health, port: web }

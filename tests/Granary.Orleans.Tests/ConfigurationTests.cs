@@ -15,11 +15,11 @@ public sealed class ConfigurationTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task The_readmes_configuration_gives_a_silo_and_a_client_every_provider()
+    public async Task The_manuals_configuration_gives_a_silo_and_a_client_every_provider()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=memory");
-        var readme = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "src/Granary.Orleans/README.md"), Cancellation);
-        var json = readme.Split("```json")[1].Split("```")[0].Replace("http://localhost:2379", server.Address, StringComparison.Ordinal);
+        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs/dotnet/providers.md"), Cancellation);
+        var json = page.Split("```json")[1].Split("```")[0].Replace("http://localhost:2379", server.Address, StringComparison.Ordinal);
         using var silo = Builder(json).UseOrleans(static _ => { }).Build();
         await silo.StartAsync(Cancellation);
         using var client = Builder(json).UseOrleansClient().Build();

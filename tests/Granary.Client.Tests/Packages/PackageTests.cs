@@ -197,19 +197,20 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     [Fact]
     public async Task The_example_of_a_subscription_keeps_its_copy_across_a_kill()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Server");
         project.Write("example.cs", new ManualPage("dotnet/streams.md").CodeUnder("Explicit subscriptions"));
-        await using var server = Server.NotStarted(Product.Granary);
-        server.Program = await project.Build();
-        await server.StartAgain(Cancellation);
-        await using var client = new GranaryClient(server.Address);
-        await client.PutAsync("config/a", "1", cancellationToken: Cancellation);
-        await client.PutAsync("config/b", "2", cancellationToken: Cancellation);
-        await AwaitCopy("1", "2");
+        var program = await project.Build();
+        var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
+        await using var client = new GranaryClient(address);
+        await using (await StartApplication(project, program, address))
+        {
+            await client.PutAsync("config/a", "1", cancellationToken: Cancellation);
+            await client.PutAsync("config/b", "2", cancellationToken: Cancellation);
+            await AwaitCopy("1", "2");
+            await client.DeleteAsync("config/a", cancellationToken: Cancellation);
+        }
 
-        await client.DeleteAsync("config/a", cancellationToken: Cancellation);
-        await server.Kill(Cancellation);
-        await server.StartAgain(Cancellation);
+        await using var restarted = await StartApplication(project, program, address);
         await AwaitCopy("2");
         await client.PutAsync("config/c", "3", cancellationToken: Cancellation);
         await AwaitCopy("2", "3");
@@ -225,15 +226,13 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     [Fact]
     public async Task The_first_grain_of_the_README_is_activated_by_its_key()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Server");
         project.Write("example.cs", ProgramsIn("README.md").Last());
-        await using var server = Server.NotStarted(Product.Granary);
-        server.Program = await project.Build();
-        await server.StartAgain(Cancellation);
-        await using var client = new GranaryClient(server.Address);
+        var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
+        await using var application = await StartApplication(project, await project.Build(), address);
+        await using var client = new GranaryClient(address);
         var put = await client.PutAsync("jobs/17", "resize", cancellationToken: Cancellation);
-        var line = $"job 17 changed at revision {put.Revision}";
-        await Eventually.Holds(line, () => Task.FromResult(server.Log.Contains(line, StringComparison.Ordinal)), Generous, Cancellation);
+        await application.AwaitLine($"job 17 changed at revision {put.Revision}");
     }
 
     [Fact]
@@ -273,7 +272,8 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     {
         using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans", "Microsoft.Orleans.Server");
         await using var server = await Server.Start(Product.Granary, Cancellation);
-        project.Write("appsettings.json", project.CodeBlock("json").Replace("http://localhost:2379", server.Address, StringComparison.Ordinal));
+        var json = new ManualPage("dotnet/providers.md").CodeUnder("Configuration");
+        project.Write("appsettings.json", json.Replace("http://localhost:2379", server.Address, StringComparison.Ordinal));
         project.Write("example.cs", """
             using Microsoft.Extensions.DependencyInjection;
             using Microsoft.Extensions.Hosting;
@@ -339,6 +339,14 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         Assert.NotEmpty(Directory.GetFileSystemEntries(Path.Combine(appHostProject.Folder, "store.granary")));
         await service.Terminate();
         await appHost.Terminate();
+    }
+
+    private static async Task<RunningExample> StartApplication(ExampleProject project, string program, string address)
+    {
+        string[] arguments = ["--urls=http://127.0.0.1:0", $"--contentRoot={project.Folder}", $"--Granary:ListenClientUrls={address}"];
+        var application = new RunningExample(program, arguments);
+        await application.AwaitLine("Application started");
+        return application;
     }
 
     private static IEnumerable<string> ProgramsIn(string page) =>
