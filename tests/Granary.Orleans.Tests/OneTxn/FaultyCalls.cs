@@ -13,7 +13,7 @@ internal sealed class FaultyCalls(ICalls calls) : ICalls
     /// <summary>Runs before each write is sent, and decides about it.</summary>
     public Func<IMessage, Task<WriteFault>> OnWrite { get; set; } = static _ => Task.FromResult(WriteFault.None);
 
-    /// <summary>Whether calls fail as those of a killed process do. Those for the membership table work, or Orleans would never stop.</summary>
+    /// <summary>Whether calls fail as in a killed process. Those for the membership table work, or Orleans would never stop.</summary>
     public bool IsCut { get; set; }
 
     public TimeSpan CallTimeout => calls.CallTimeout;

@@ -13,7 +13,8 @@ public sealed class QueryModelTests
 {
     private const int Grains = 30;
 
-    private static readonly string[] Texts = ["", "a", "a/", "a\0", "ab", "a b", "b", "!", "é", "😀", "c1", "c2", "c3", "c4", "c5", "c6"];
+    private static readonly string[] Texts =
+        ["", "a", "a/", "a\0", "ab", "a b", "b", "!", "é", "😀", "c1", "c2", "c3", "c4", "c5", "c6"];
 
     private readonly int _seed = Seeds.Next("GRANARY_SEED");
     private readonly ConcurrentDictionary<IHost, bool> _hasIndexes = new();
