@@ -47,7 +47,7 @@ internal static class AccountCluster
     public static Task Kill(this QueueCluster cluster, IHost host)
     {
         host.Calls().IsCut = true;
-        return cluster.Stop(host, new CancellationToken(canceled: true));
+        return cluster.StopAbruptly(host);
     }
 
     public static FaultyCalls Calls(this IHost host) => host.Services.GetRequiredService<FaultyCalls>();

@@ -41,7 +41,7 @@ public abstract class QueryTests(BothServers servers, Product product) : IAsyncL
         Assert.Equal(5, await States.List<Account>(typeof(UserGrain)).CountAsync(Cancellation));
         Assert.Equal(1, await States.List<int>(typeof(UserGrain)).CountAsync(Cancellation));
         var management = _cluster.Services.GetRequiredService<IGrainFactory>().GetGrain<IManagementGrain>(0);
-        Assert.Empty(await management.GetActiveGrains(found[0].GrainId.Type));
+        Assert.Empty(await management.GetActiveGrains(found[0].GrainId.Type, Cancellation));
     }
 
     [Fact]

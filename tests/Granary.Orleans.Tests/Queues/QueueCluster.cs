@@ -164,11 +164,11 @@ internal sealed class QueueCluster(string address) : IAsyncDisposable
         await provider.ExecuteCommand((int)PersistentStreamProviderCommand.StartAgents, arg: null);
     }
 
-    /// <param name="ungraceful">Cuts the stop short.</param>
-    public async Task Stop(IHost host, CancellationToken ungraceful)
+    /// <summary>Stops a host without time for a graceful shutdown.</summary>
+    public async Task StopAbruptly(IHost host)
     {
         _hosts.Remove(host);
-        await host.StopAsync(ungraceful).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await host.StopAsync(new CancellationToken(canceled: true)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         host.Dispose();
     }
 
