@@ -8,7 +8,6 @@ internal sealed class ExampleProject : IDisposable
     private static readonly string SharedPackages = Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
 
     private readonly string _framework;
-    private readonly string _readme;
 
     /// <param name="feed">The source of Granary's packages.</param>
     /// <param name="framework">The target framework.</param>
@@ -32,16 +31,13 @@ internal sealed class ExampleProject : IDisposable
               <ItemGroup>{string.Concat(packages.Select(static package => $"""<PackageReference Include="{package}" Version="{VersionOf(package)}" />"""))}</ItemGroup>
             </Project>
             """);
-        _readme = File.ReadAllText(Path.Combine(Repository.Root, "src", packages[0], "README.md"));
-        Write("example.cs", CodeBlock("csharp")
+        var readme = File.ReadAllText(Path.Combine(Repository.Root, "src", packages[0], "README.md"));
+        Write("example.cs", CodeBlocks(readme, "csharp").First()
             .Replace("\"http://localhost:2379\"", "args[0]", StringComparison.Ordinal)
             .Replace("\"127.0.0.1:30000\"", "args[0]", StringComparison.Ordinal));
     }
 
     public string Folder { get; } = Directory.CreateTempSubdirectory("granary-package-").FullName;
-
-    /// <summary>Returns a code block of the README, counting those of one language from 0.</summary>
-    public string CodeBlock(string language, int index = 0) => CodeBlocks(_readme, language).ElementAt(index);
 
     public static IEnumerable<string> CodeBlocks(string page, string language) =>
         page.Split($"```{language}").Skip(1).Select(static rest => rest.Split("```")[0]);

@@ -162,7 +162,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     public async Task The_example_of_the_server_runs_its_grain_and_serves_the_example_of_the_Orleans_client()
     {
         using var project = new ExampleProject(feed, "net10.0", "Granary.Server", "Granary.Orleans");
-        project.Write("example.cs", project.CodeBlock("csharp", 1));
+        project.Write("example.cs", new ManualPage("dotnet/granary-host.md").CodeUnder("Add a grain"));
         using var orleansClient = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client");
         var (program, clientProgram) = (await project.Build(), await orleansClient.Build());
         var (address, gateway) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"127.0.0.1:{LoopbackPorts.Take()}");
@@ -242,7 +242,8 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         var authority = new Authority(project.Folder, "peers");
         var (member, application) = (authority.Issue("member"), authority.Issue("application"));
         project.Write("usings.cs", "global using System.Security.Cryptography.X509Certificates;");
-        project.Edit("using var host", $"builder.UseOrleansClient(client => {{ {project.CodeBlock("csharp", 1)} }});\nusing var host");
+        var useTls = ExampleProject.CodeBlocks(new ManualPage("dotnet/gateway.md").Text, "cs").Single();
+        project.Edit("using var host", $"builder.UseOrleansClient(client => {{ {useTls} }});\nusing var host");
         project.Edit("\"app.pem\", \"app-key.pem\"", "args[1], args[2]");
 
         // By default, an Orleans client retries its first connection for a long time.
