@@ -10,13 +10,11 @@ namespace Granary.Orleans.Server.Stores;
 
 /// <summary>The client's transport in a process with a replica. Each call takes the current route.</summary>
 /// <remarks>
-/// When the route changes, a read in flight is repeated on the new one, and a stream ends so that its watch resumes there. A write in
-/// flight keeps its route until its timeout, because it may already have been sent.
+/// A call on the local route waits for the server's start or restart. When the route changes, a read in flight is repeated on the new one,
+/// and a stream ends so that its watch resumes there. A write in flight keeps its route until its timeout, because it may have been sent.
 /// </remarks>
 internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> server, ILogger logger) : ICalls
 {
-    private readonly SupervisedCalls _local = new(server);
-
     public TimeSpan CallTimeout => server.Value.CallTimeout;
 
     public ILogger Logger => logger;
@@ -26,7 +24,9 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>
     {
+        // On a grain's thread, the store's silo would take that grain for one of its own.
         var start = Stopwatch.GetTimestamp();
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         var route = routes.Current;
         if (route.IsLocal && !server.Value.IsRunning)
         {
@@ -42,7 +42,8 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
             try
             {
                 var token = read?.Token ?? cancellationToken;
-                return await CallsOf(route).Invoke(method, request, token, RemainderOf(atMost, start)).ConfigureAwait(false);
+                using var open = await Open(route, RemainderOf(atMost, start), token).ConfigureAwait(false);
+                return await open.Calls.Invoke(method, request, token, RemainderOf(atMost, start)).ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (read is { IsCancellationRequested: true })
             {
@@ -61,9 +62,34 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
         Stream((calls, token) => calls.Snapshot(request, token), cancellationToken);
 
-    public void Dispose() => _local.Dispose();
+    public void Dispose()
+    {
+        // The host stops the server.
+    }
 
-    private ICalls CallsOf(CallRoute route) => route.Relayed ?? _local;
+    private async ValueTask<OpenRoute> Open(CallRoute route, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        if (route.Relayed is { } relayed)
+        {
+            return new OpenRoute(relayed, Use: null);
+        }
+
+        try
+        {
+            if (await server.Value.TryUse(timeout, cancellationToken).ConfigureAwait(false) is { } use)
+            {
+                return new OpenRoute(use.Run.Calls, use);
+            }
+        }
+        catch (TimeoutException)
+        {
+            throw new GranaryException("The store of this process is starting.", StatusCode.Unavailable, mayHaveHappened: false);
+        }
+
+        throw await server.Value.Ended.ConfigureAwait(false) is { } failure
+            ? new GranaryException($"The store of this process has failed: {failure.Message}", StatusCode.Unavailable, false)
+            : new ObjectDisposedException(nameof(IGranaryClient), "The application has stopped its store.");
+    }
 
     private TimeSpan RemainderOf(TimeSpan? atMost, long start)
     {
@@ -73,28 +99,48 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
     }
 
     private async IAsyncEnumerable<T> Stream<T>(
-        Func<ICalls, CancellationToken, IAsyncEnumerable<T>> open, [EnumeratorCancellation] CancellationToken cancellationToken)
+        Func<ICalls, CancellationToken, IAsyncEnumerable<T>> stream, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var route = routes.Current;
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, route.Replaced);
-        var responses = open(CallsOf(route), ends.Token).GetAsyncEnumerator(ends.Token);
-        await using var _ = responses.ConfigureAwait(false);
-        while (true)
+        IAsyncEnumerator<T>? responses = null;
+        try
+        {
+            while (await MoveNext().ConfigureAwait(false))
+            {
+                yield return responses!.Current;
+            }
+        }
+        finally
+        {
+            await (responses?.DisposeAsync() ?? default).ConfigureAwait(false);
+        }
+
+        async ValueTask<bool> MoveNext()
         {
             try
             {
-                if (!await responses.MoveNextAsync().ConfigureAwait(false))
+                if (responses is not null)
                 {
-                    yield break;
+                    return await responses.MoveNextAsync().ConfigureAwait(false);
                 }
+
+                // Only the first response keeps the server open. It ends a stream that has started, even if the consumer is not reading.
+                using var open = await Open(route, CallTimeout, ends.Token).ConfigureAwait(false);
+                responses = stream(open.Calls, ends.Token).GetAsyncEnumerator(ends.Token);
+                return await responses.MoveNextAsync().ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (ends.IsCancellationRequested)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 throw new GranaryException("The calls of this process now go to another replica.", StatusCode.Unavailable, false);
             }
-
-            yield return responses.Current;
         }
+    }
+
+    /// <summary>The transport of a route. The server of this process stays open until this is disposed of.</summary>
+    private readonly record struct OpenRoute(ICalls Calls, ServerRun.Use? Use) : IDisposable
+    {
+        public void Dispose() => Use?.Dispose();
     }
 }
