@@ -161,6 +161,21 @@ public sealed class OutboxTests(BothServers servers) : IAsyncLifetime
         await AssertReceived(0);
     }
 
+    [Fact]
+    public async Task The_size_limit_applies_to_the_sum_of_the_staged_items()
+    {
+        var large = _cluster.Stream<byte[]>("large", space: "unread");
+
+        await _cluster.In("a", grain =>
+        {
+            grain.Outbox.Add(large, new byte[200 << 10]);
+            var refused = Assert.Throws<InvalidOperationException>(() => grain.Outbox.Add(large, new byte[100 << 10]));
+            Assert.Contains("262144 bytes", refused.Message, StringComparison.Ordinal);
+            Assert.Equal(1, grain.Outbox.Count);
+            return grain.State.WriteStateAsync();
+        });
+    }
+
     private async Task AssertReceived(params int[] items)
     {
         await _cluster.Stream<int>("r").OnNextAsync(Last);
