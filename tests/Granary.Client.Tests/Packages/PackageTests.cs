@@ -161,7 +161,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
     [Fact]
     public async Task The_example_of_the_server_runs_its_grain_and_serves_the_example_of_the_Orleans_client()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Server", "Granary.Orleans");
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
         project.Write("example.cs", new ManualPage("dotnet/granary-host.md").CodeUnder("Add a grain"));
         using var orleansClient = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client");
         var (program, clientProgram) = (await project.Build(), await orleansClient.Build());

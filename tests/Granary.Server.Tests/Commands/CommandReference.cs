@@ -11,15 +11,18 @@ internal static partial class CommandReference
 
         <!-- Generated from the help. To update: GRANARY_WRITE_DOCS=1 tests/run --only Server --filter-class '*HelpTests' -->
 
-        This page has the help of each command, which `--help` prints. Options that several commands have are described once, under
-        [Shared options](#shared-options). [Configuration](flags.md) describes the forms of values and how Granary treats each flag of etcd.
+        This page has the help of each command, which `--help` prints. Arguments and options that several commands have are described once,
+        under [Shared options](#shared-options).
+        [Configuration](flags.md) describes the forms of values and how Granary treats each flag of etcd.
 
         """;
 
     private const string ConnectionName = "CONNECTION FLAGS";
 
-    // An option that fewer commands have is easier to read in its place.
+    // An option that fewer commands have is easier to read in its place, at the first of them.
     private const int LeastSharingCommands = 3;
+
+    private static readonly string[] Headings = ["Description:", "Usage:"];
 
     private static readonly string[] ConnectionFlags =
         ["--endpoint,", "--user", "--password", "--password-file", "--token-file", "--cacert", "--cert", "--key"];
@@ -47,34 +50,37 @@ internal static partial class CommandReference
             .Where(static line => !IsConnectionFlag(line) && !IsHelp(line))
             .GroupBy(Unaligned).Where(static same => same.Count() >= LeastSharingCommands).Select(static same => same.Key).ToList();
 
-        var sections = screens.Select(screen => Section($"granary {screen.Key}".Trim(), Shorten(screen.Value, shared)));
+        var described = shared.ToDictionary(static option => option, static _ => "Shared");
+        var sections = screens.Select(screen => Section($"granary {screen.Key}".Trim(), Shorten(screen.Key, screen.Value, described)));
         string[] options = [$"{ConnectionName}:", .. Aligned(connection), "", "Other options:", .. Aligned(shared)];
         return Introduction + string.Concat(sections) + Section("Shared options", options);
     }
 
     private static string Section(string title, IEnumerable<string> lines) => $"\n## {title}\n\n```text\n{string.Join('\n', lines)}\n```\n";
 
-    // Replaces the shared options of a screen by one line that names them.
-    private static List<string> Shorten(List<string> screen, List<string> shared)
+    // Replaces the options that are described elsewhere by a line for each place, and adds the others to those that are described.
+    private static List<string> Shorten(string command, List<string> screen, Dictionary<string, string> described)
     {
-        var options = screen.IndexOf("Options:");
-        if (options < 0)
+        if (!screen.Contains("Options:"))
         {
             return screen;
         }
 
-        var all = screen.Skip(options + 1).TakeWhile(static line => line.Length > 0).ToList();
+        var all = screen.FindAll(static line => Option().IsMatch(line) && !IsHelp(line));
         var connects = all.Count(IsConnectionFlag) == ConnectionFlags.Length;
-        var rest = all.FindAll(line => !IsHelp(line) && !(connects && IsConnectionFlag(line)));
-        var names = rest.Where(line => shared.Contains(Unaligned(line))).Select(NameOf).Concat(connects ? [ConnectionName] : []).ToList();
-        var lines = Aligned(rest.FindAll(line => !shared.Contains(Unaligned(line))));
-        if (names.Count > 0)
-        {
-            lines.Add($"  Shared: {string.Join(", ", names)}");
-        }
+        var rest = all.FindAll(line => !(connects && IsConnectionFlag(line)));
+        var own = rest.FindAll(line => !described.ContainsKey(Unaligned(line)));
+        var elsewhere = rest.Except(own).Select(line => (Place: described[Unaligned(line)], Name: NameOf(line)))
+            .Concat(connects ? [(Place: "Shared", Name: ConnectionName)] : [])
+            .GroupBy(static option => option.Place, static option => option.Name)
+            .Select(static names => $"  {names.Key}: {string.Join(", ", names)}").ToList();
+        own.ForEach(line => described[Unaligned(line)] = $"As in {command}");
 
-        var after = screen.Skip(options + 1 + all.Count);
-        return lines.Count > 0 ? [.. screen.Take(options + 1), .. lines, .. after] : [.. screen.Take(options - 1), .. after];
+        var introduction = screen.TakeWhile(static line => line is not ("Arguments:" or "Options:"))
+            .Where(static line => line.Length > 0 && !Headings.Contains(line))
+            .Select(static line => line.Trim());
+        var subcommands = screen.SkipWhile(static line => line != "Commands:");
+        return [.. introduction, .. Aligned(own), .. elsewhere, .. subcommands];
     }
 
     private static List<string> Aligned(List<string> options)
@@ -92,6 +98,6 @@ internal static partial class CommandReference
 
     private static bool IsHelp(string line) => NameOf(line) == "-?,";
 
-    [GeneratedRegex(@"^  (?<usage>-.*?) {2,}(?<text>[A-Z0-9].*)$")]
+    [GeneratedRegex(@"^  (?<usage>[-<].*?) {2,}(?<text>\S.*)$")]
     private static partial Regex Option();
 }

@@ -87,11 +87,13 @@ public sealed partial class SettingsTests : IDisposable
             Assert.Contains($"`--{own.Name}`", page[0], StringComparison.Ordinal);
         }
 
-        var reference = page[1].Split('\n')
-            .Select(line => line.Split('|'))
-            .Where(cells => cells.Length > 3)
-            .SelectMany(cells => ReferredFlag().Matches(cells[1]).Select(match => (Name: match.Groups[1].Value, Fate: cells[2].Trim())))
-            .ToList();
+        // A row's notes may mention other flags.
+        var reference =
+            from section in page[1].Split("\n### ").Skip(1)
+            let lines = section.Split('\n')
+            from line in lines
+            from match in ReferredFlag().Matches(line.StartsWith('|') ? line.Split('|')[1] : line)
+            select (Name: match.Groups[1].Value, Fate: lines[0].ToLowerInvariant());
         var actual = OfThePrograms.Select(name => (name, "supported"))
             .Concat(Flags.Effective.Where(flag => !flag.IsOwn).Select(flag => (flag.Name, "supported")))
             .Concat(EtcdFlags.All.Select(flag => (flag.Name, flag.Error is null ? "ignored" : "refused")));

@@ -15,14 +15,14 @@ public sealed class GrpcReferenceTests
             let lines = section.Split('\n')
             from row in lines
             where row.StartsWith("| `", StringComparison.Ordinal)
-            select $"{lines[0]}.{string.Join(' ', row.Split('|')[1..4].Select(static cell => cell.Trim(' ', '`')))}";
+            select $"{lines[0]}.{string.Join(' ', row.Replace("`", "").Split('|')[1..3].Select(static cell => cell.Trim()))}";
         var served = EtcdServices.All.SelectMany(static service => service.Methods).Select(Describe);
         Assert.Equal(served.Order(StringComparer.Ordinal), listed.Order(StringComparer.Ordinal));
     }
 
     private static string Describe(MethodDescriptor method)
     {
-        var streaming = method.IsClientStreaming ? "both" : method.IsServerStreaming ? "responses" : "none";
-        return $"{method.FullName} {streaming} {method.GetOptions()?.GetExtension(AnnotationsExtensions.Http)?.Post ?? "none"}";
+        var streaming = method.IsClientStreaming ? " (bidirectional)" : method.IsServerStreaming ? " (server streaming)" : "";
+        return $"{method.FullName}{streaming} {method.GetOptions()?.GetExtension(AnnotationsExtensions.Http)?.Post ?? "none"}";
     }
 }
