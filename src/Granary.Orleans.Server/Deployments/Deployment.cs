@@ -15,6 +15,9 @@ internal sealed class Deployment : IDisposable
     private const string ConnectionName = "granary";
     private const string AnyPort = "http://127.0.0.1:0";
 
+    // The memory of the process is the application's. The system's page cache serves what does not fit.
+    private const long MaxStoreMemoryBytes = 384 << 20;
+
     private static readonly string[] Wildcards = ["//0.0.0.0", "//[::]", "//:"];
 
     // They start the host to read its OpenAPI document, usually in a build.
@@ -152,8 +155,10 @@ internal sealed class Deployment : IDisposable
 
         try
         {
-            return SettingsSection.Parse(flags) with
+            var options = SettingsSection.Parse(flags);
+            return options with
             {
+                CacheGrowthBytes = Math.Clamp(MaxStoreMemoryBytes - options.StoreMemoryBytes, 0, options.CacheGrowthBytes),
                 HasPrivateClientUrl = !hasClientUrl && !flags.ContainsKey("host-whitelist"),
 
                 // A database's capacity is unknown.

@@ -1,5 +1,7 @@
 using Granary.Client;
 using Granary.Hosting.Data;
+using Granary.Orleans.Server.Deployments;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Application.Tests.Web;
 
@@ -48,6 +50,18 @@ public sealed class QuotaTests : WebTest
         Assert.InRange(quota, expected * 0.8, expected * 1.2);
         Task<bool> IsLogged() => Task.FromResult(Log.CountOf("The store's quota is") == 1);
         await Eventually.Holds("the quota is logged", IsLogged, Generous, Cancellation);
+    }
+
+    [Theory]
+    [InlineData("", 12, 384)]
+    [InlineData("1GiB", 1024, 1024)]
+    public async Task Only_a_setting_lets_the_caches_take_more_than_384_MiB(string setting, long leastMebibytes, long mostMebibytes)
+    {
+        var app = await Start($"Granary:StoreMemoryBytes={setting}");
+
+        var options = app.Services.GetRequiredService<Deployment>().Server!;
+
+        Assert.InRange((options.StoreMemoryBytes + options.CacheGrowthBytes) >> 20, leastMebibytes, mostMebibytes);
     }
 
     [Theory]
