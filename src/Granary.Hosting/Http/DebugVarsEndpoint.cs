@@ -101,5 +101,6 @@ internal static class DebugVarsEndpoint
         json.WriteEndObject();
     }
 
-    private sealed class OwnCommandLine;
+    /// <summary>The service that marks the command line as the server's own.</summary>
+    internal sealed class OwnCommandLine;
 }
