@@ -103,6 +103,7 @@ internal sealed partial class QueueFeed(QueueServices services, int queue)
         }
     }
 
+    // The serializer is disposed of with a host that has given up waiting for its silo to stop. That says nothing about the value.
     private T? TryDecode<T>(KeyValue stored)
         where T : class
     {
@@ -110,7 +111,7 @@ internal sealed partial class QueueFeed(QueueServices services, int queue)
         {
             return services.Serializer.Deserialize<T>(stored.Value.Span);
         }
-        catch (Exception exception) when (exception is not OutOfMemoryException)
+        catch (Exception exception) when (exception is not (OutOfMemoryException or ObjectDisposedException))
         {
             LogMalformed(services.Logger, exception, stored.Key);
             return null;

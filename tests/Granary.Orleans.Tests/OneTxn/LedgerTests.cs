@@ -20,17 +20,22 @@ public sealed class LedgerTests(BothServers servers)
         var random = new Random(Seeds.Next("GRANARY_SEED"));
         await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
         cluster.Options = static queues => queues.QueueCount = 4;
+
+        // A deposit can share a txn with a transfer, and its outcome must be known.
+        var isDepositing = false;
         await AddSilo();
         var deposits = 0;
         for (var round = 0; round < Tier.Count(quick: 1, full: 10); round++)
         {
             var victim = await AddSilo();
             var before = await Total();
+            Volatile.Write(ref isDepositing, true);
             for (var i = 0; i < 20; i++, deposits++)
             {
                 await cluster.Stream<int>($"{i % Accounts}", TransferGrain.Namespace).OnNextAsync(Hops);
             }
 
+            Volatile.Write(ref isDepositing, false);
             await Eventually.Holds("transfers are in flight", async () => await Total() > before + 30, Generous, Cancellation);
             await cluster.Kill(victim);
         }
@@ -39,6 +44,7 @@ public sealed class LedgerTests(BothServers servers)
         await Eventually.Holds("the queues drain", async () => await cluster.CountEntries() == 0, Extended, Cancellation);
         Assert.Equal(deposits * Hops, await Total());
         Assert.Empty(await cluster.ListLetters());
+        Assert.Equal(0, cluster.Log.CountOf("is not an entry of its queue"));
 
         async Task<int> Total() =>
             (await cluster.States().List<Ledger>(typeof(TransferGrain)).ToListAsync(Cancellation)).Sum(static one => one.State!.Balance);
@@ -50,7 +56,7 @@ public sealed class LedgerTests(BothServers servers)
             {
                 lock (random)
                 {
-                    var fails = FaultyCalls.HasKey(request, "/transfer/") && random.Next(25) == 0;
+                    var fails = !Volatile.Read(ref isDepositing) && FaultyCalls.HasKey(request, "/transfer/") && random.Next(25) == 0;
                     return Task.FromResult(fails ? (WriteFault)random.Next(1, 3) : WriteFault.None);
                 }
             };
