@@ -60,6 +60,7 @@ public sealed class ApplicationKeysTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
+    [Needs(Need.Etcd)]
     public async Task A_user_sees_only_the_keys_that_they_may_read()
     {
         await Put(

@@ -55,7 +55,8 @@ public sealed class StoresTests(Browser browser) : ConsoleTest(browser)
         await list.GetByRole(AriaRole.Link).ClickAsync();
         await Assertions.Expect(Row(page, "restored")).ToBeVisibleAsync();
         await Assertions.Expect(page).ToHaveTitleAsync("Keys · team-a · Granary");
-        await Assertions.Expect(page.GetByLabel("Views").GetByRole(AriaRole.Link).Last).ToHaveTextAsync("Usage");
+        await Assertions.Expect(page.GetByLabel("Views").GetByRole(AriaRole.Link))
+            .ToHaveTextAsync(["Keys", "Live", "Leases", "Locks", "Cluster", "Charts", "Access", "Usage", "Application"]);
         await page.Keyboard.PressAsync("5");
         await Assertions.Expect(page.Locator("p.good")).ToContainTextAsync("This server is healthy");
 
