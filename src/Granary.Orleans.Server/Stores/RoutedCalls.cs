@@ -25,8 +25,8 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
         where TResponse : class, IMessage<TResponse>
     {
         // On a grain's thread, the store's silo would take that grain for one of its own.
-        var start = Stopwatch.GetTimestamp();
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        var start = Stopwatch.GetTimestamp();
         var route = routes.Current;
         if (route.IsLocal && !server.Value.IsRunning)
         {
@@ -113,7 +113,10 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
         }
         finally
         {
-            await (responses?.DisposeAsync() ?? default).ConfigureAwait(false);
+            if (responses is not null)
+            {
+                await responses.DisposeAsync().ConfigureAwait(false);
+            }
         }
 
         async ValueTask<bool> MoveNext()
