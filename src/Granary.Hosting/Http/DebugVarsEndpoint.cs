@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Granary.Gateway;
+using Granary.Hosting.Lifetime;
 using Granary.Replication.Roles;
 using Granary.Settings;
 using Granary.Storage.Replicas;
@@ -14,9 +15,6 @@ namespace Granary.Hosting.Http;
 internal static class DebugVarsEndpoint
 {
     public const string Path = "/debug/vars";
-
-    /// <summary>Lets the endpoint show the command line. That of an application may have secrets under any name.</summary>
-    public static void ShowCommandLine(IServiceCollection services) => services.AddSingleton(new OwnCommandLine());
 
     public static async Task Serve(HttpContext context)
     {
@@ -100,7 +98,4 @@ internal static class DebugVarsEndpoint
         json.WriteString("leadtransferee", "0");
         json.WriteEndObject();
     }
-
-    /// <summary>The service that marks the command line as the server's own.</summary>
-    internal sealed class OwnCommandLine;
 }

@@ -38,7 +38,7 @@ internal static class ProcessComposition
 
         if (!server.HasApplication)
         {
-            DebugVarsEndpoint.ShowCommandLine(services);
+            services.AddSingleton(new OwnCommandLine());
         }
 
         HttpComposition.AddTo(services, options);

@@ -8,7 +8,6 @@ using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Leases;
 using Granary.Grains.Replication;
 using Granary.Grains.Watches;
-using Granary.Hosting.Http;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Membership;
@@ -26,7 +25,7 @@ internal static class ProcessServices
 {
     private static readonly Type[] OfAllStores =
     [
-        typeof(TimeProvider), typeof(LeaseClock), typeof(IConfiguration), typeof(DebugVarsEndpoint.OwnCommandLine),
+        typeof(TimeProvider), typeof(LeaseClock), typeof(IConfiguration), typeof(OwnCommandLine),
 
         // The silo.
         typeof(IGrainFactory), typeof(ILocalSiloDetails), typeof(ISiloStatusOracle), typeof(IClusterMembershipService),
