@@ -60,7 +60,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 1 };
         await new Maintenance.MaintenanceClient(leader.Channel).AlarmAsync(alarm, cancellationToken: Cancellation);
         var expected = hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream);
-        await AssertExported(leader, expected, "raft", "witness", "alarm");
+        await AssertExported(leader, expected.Where(IsIndependentOfRing), "raft", "witness", "alarm");
     }
 
     [Fact]
@@ -135,6 +135,10 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
 
     // Orleans exports these after the stream for grains has registered, which a cluster without other grains never starts.
     private static bool IsIndependentOfGrainStream(ReleasedMetric metric) => !GrainStreamMetric().IsMatch(metric.Name);
+
+    // Only the owner of a grain's directory entry counts these, and the other of two silos can own all of the few entries.
+    private static bool IsIndependentOfRing(ReleasedMetric metric) => metric.Name is not
+        ("orleans_directory_registrations_single_act_local_total" or "orleans_directory_lookups_local_directory_issued_total");
 
     private static async Task AssertExported(ServerProcess server, IEnumerable<ReleasedMetric> expected, params string[] conditions)
     {
