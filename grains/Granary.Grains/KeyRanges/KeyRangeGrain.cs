@@ -21,7 +21,7 @@ namespace Granary.Grains.KeyRanges;
 /// The grain is reentrant, but only its pump starts commits, and at most one pump runs. A latch or a bulk deletion waits until no batch is
 /// in flight. Every write, local or forwarded, reaches the pump through the queue of the <see cref="LocalRangeWriter"/>.
 /// <see cref="CommitLog"/> describes the whole path of a write.
-/// The range's bounds never change. A split or a merge latches it and retires it; the grain then passes its writes on, and deactivates.
+/// The range's bounds never change. A split or a merge retires it; the grain then passes its writes on, and deactivates.
 /// </remarks>
 [Reentrant, LeaderPlacement, GrainDirectory(KeyedGrainDirectory.OfTerms)]
 internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain

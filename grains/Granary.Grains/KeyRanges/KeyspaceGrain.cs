@@ -23,6 +23,8 @@ internal sealed class KeyspaceGrain(
     KeyRangeMetrics metrics, StoreGrainFactory grains)
     : Grain, IKeyspaceGrain
 {
+    private long Term => KeyRangeGrainKey.Term(StoreGrainKey.WithoutStore(this.GetGrainId()));
+
     private CrossRangeWrites Writes => field ??= new CrossRangeWrites(this.GetGrainId(), replica, log, NewLatch, options, metrics);
 
     public async ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
@@ -115,25 +117,20 @@ internal sealed class KeyspaceGrain(
         forwarded.RejectDuplicate();
         await log.ConfirmLeadership(cancellationToken);
         var change = new RangeChange(key, isSplit, isAutomatic);
-        while (true)
+        var retired = await Writes.Queue.RunAlone(view => view.State.Ranges!.PositionsOf(change), async ranges =>
         {
-            cancellationToken.ThrowIfCancellationRequested();
-            await using var latch = NewLatch();
-            try
-            {
-                await latch.Acquire(view => view.State.Ranges!.PositionsOf(change), () => cancellationToken.IsCancellationRequested);
-            }
-            catch (RetryException)
-            {
-                continue;
-            }
-
+            // The ranges need no pause, because the sequencer rejects any batch of theirs that follows this record.
             cancellationToken.ThrowIfCancellationRequested();
             await log.Administer(new RangeChangeRecord(change), caller);
-            var state = replica.State;
-            (isSplit ? metrics.Splits : metrics.Merges).Add(state.Ranges!.Contains(latch.Ranges) ? 0 : 1);
-            return state.AppliedIndex;
-        }
+            return replica.State.Ranges!.Contains(ranges) ? [] : ranges;
+        });
+
+        (isSplit ? metrics.Splits : metrics.Merges).Add(retired.Length == 0 ? 0 : 1);
+
+        // An idle grain would not notice its retirement. If the call fails, the silo is stopping, and the change is still committed.
+        var woken = retired.Select(range => grains.GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(Term, range)).Wake().AsTask());
+        await Task.WhenAll(woken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        return replica.State.AppliedIndex;
     }
 
     public async ValueTask<long> Fence(Caller caller)
@@ -150,6 +147,5 @@ internal sealed class KeyspaceGrain(
         return await Writes.Execute(request, caller, reservation, cancellationToken);
     }
 
-    private RangeLatch NewLatch() =>
-        new(KeyRangeGrainKey.Term(StoreGrainKey.WithoutStore(this.GetGrainId())), replica, grains, latches, options.LatchLifetime);
+    private RangeLatch NewLatch() => new(Term, grains, latches, options.LatchLifetime);
 }

@@ -99,7 +99,7 @@ internal sealed class LocalRangeWriter(
         }
     }
 
-    // The keyspace grain latches whichever ranges own the keys by then, so further splits and merges cannot starve the write.
+    // The keyspace grain orders the write with further splits and merges, so they cannot starve it.
     private async Task<IMessage> PassOn(
         IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {

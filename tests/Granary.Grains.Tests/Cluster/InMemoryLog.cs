@@ -15,6 +15,7 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
 {
     private readonly AppliedLog[] _logs = [.. replicas.Select(static replica => new AppliedLog(replica))];
     private readonly TaskCompletionSource _stalled = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Lock _applying = new();
     private volatile TaskCompletionSource? _resumed;
     private int _appends;
 
@@ -49,8 +50,12 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
         await ConfirmLeadership(CancellationToken.None);
         Interlocked.Increment(ref _appends);
         await WaitWhileStalled();
-        batch.Evaluation.MoveTo(replicas[0].State.Revision + 1);
-        Array.ForEach(_logs, log => log.Apply(batch.Evaluation));
+        lock (_applying)
+        {
+            batch.Evaluation.MoveTo(replicas[0].State.Revision + 1);
+            Array.ForEach(_logs, log => log.Apply(batch.Evaluation));
+        }
+
         return AppendOutcome.Committed;
     }
 
@@ -59,7 +64,11 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
 
     public Task Administer(LogRecord record, Caller caller)
     {
-        Array.ForEach(_logs, log => log.Apply(record));
+        lock (_applying)
+        {
+            Array.ForEach(_logs, log => log.Apply(record));
+        }
+
         return Task.CompletedTask;
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Google.Protobuf;
 using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
@@ -26,6 +27,7 @@ internal sealed class TwoSilos : IAsyncDisposable
     private readonly Replica _leaderReplica = new(new MemoryStore());
     private readonly Replica _followerReplica = new(new MemoryStore());
     private readonly InProcessTestCluster _cluster;
+    private readonly ConcurrentQueue<string> _calls = new();
 
     private TwoSilos(TimeProvider? leaderTime, TimeProvider? followerMessagingTime, KeyRangeOptions options)
     {
@@ -40,6 +42,13 @@ internal sealed class TwoSilos : IAsyncDisposable
             silo.AddGranaryGrains(options);
             var replica = isLeader ? _leaderReplica : _followerReplica;
             silo.Services.AddGranaryStore(options, replica, isLeader ? Log : new InMemoryLog(), new FixedLeadership(isLeader));
+
+            silo.AddIncomingGrainCallFilter(call =>
+            {
+                var invocation = call.Invoke();
+                _calls.Enqueue(call.MethodName);
+                return invocation;
+            });
 
             // Longer than Timeout, so that Orleans' own timeout cannot stand in for a cancellation.
             silo.Configure<SiloMessagingOptions>(static messaging => messaging.ResponseTimeout = 4 * Timeout);
@@ -86,6 +95,9 @@ internal sealed class TwoSilos : IAsyncDisposable
 
     public static Task WaitUntil(string what, Func<bool> condition) =>
         Eventually.Holds(what, () => Task.FromResult(condition()), Timeout, Cancellation);
+
+    /// <summary>The number of grain calls of a method that have begun to run.</summary>
+    public int CallsOf(string method) => _calls.Count(name => name == method);
 
     /// <summary>Puts a key from the follower.</summary>
     public Task<PutResponse> Put(string key, CancellationToken cancellationToken) => Put(key, lease: 0, cancellationToken);

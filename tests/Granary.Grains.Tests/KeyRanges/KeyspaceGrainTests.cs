@@ -7,6 +7,7 @@ using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 
@@ -89,6 +90,98 @@ public sealed class KeyspaceGrainTests
     }
 
     [Fact]
+    public async Task A_write_across_ranges_waits_for_their_batches_concurrently()
+    {
+        await using var silos = await TwoSilos.Start(options: new KeyRangeOptions { LatchLifetime = LongLatch });
+        var (first, second) = await Split(silos);
+        using var queued = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().Queued);
+        silos.Log.Stall();
+        Task[] inFlight = [Put(first, "a"), Put(second, "n")];
+        await TwoSilos.WaitUntil("both batches wait for the log", () => silos.Log.Appends == 2);
+        var deleting = DeleteAll(silos);
+        await AwaitCalls(silos, nameof(IKeyRangeGrain.Latch), 2);
+        Task[] later = [Put(first, "b"), Put(second, "o")];
+        await TwoSilos.WaitUntil("the later puts are queued", () => queued.Value == 2);
+
+        silos.Log.Resume();
+
+        await Task.WhenAll([.. inFlight, deleting, .. later]).WaitAsync(TwoSilos.Timeout, Cancellation);
+        Assert.Equal(["b", "o"], await silos.Keys());
+    }
+
+    [Fact]
+    public async Task A_split_does_not_wait_for_its_ranges_batch()
+    {
+        await using var silos = await TwoSilos.Start();
+        silos.Log.Stall();
+        var put = silos.Put("a", Cancellation);
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
+
+        await RequestSplit(silos, "m").WaitAsync(TwoSilos.Timeout, Cancellation);
+
+        Assert.Equal(2, RangesOf(silos).Count);
+        Assert.False(put.IsCompleted);
+    }
+
+    [Fact]
+    public async Task The_grain_of_an_idle_range_deactivates_after_a_split()
+    {
+        await using var silos = await TwoSilos.Start();
+        await silos.Put("a", Cancellation);
+        var management = silos.Grains.GetGrain<IManagementGrain>(0);
+        Assert.True(await IsActive());
+
+        await RequestSplit(silos, "m");
+
+        await Eventually.Holds("the grain is gone", async () => !await IsActive(), TwoSilos.Timeout, Cancellation);
+
+        async Task<bool> IsActive() => (await management.GetDetailedGrainStatistics()).Any(one => one.GrainId == silos.Range.GetGrainId());
+    }
+
+    [Fact]
+    public async Task A_split_waits_for_earlier_writes_across_its_range_and_later_writes_join_their_batch()
+    {
+        await using var silos = await TwoSilos.Start();
+        await Split(silos);
+        silos.Log.Stall();
+        var running = PutBoth(silos, "a", "n");
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
+        var earlier = PutBoth(silos, "b", "o");
+        await AwaitCalls(silos, nameof(IKeyspaceGrain.Txn), 2);
+        var split = RequestSplit(silos, "f");
+        await AwaitCalls(silos, nameof(IKeyspaceGrain.ChangeRanges), 1);
+        var later = PutBoth(silos, "g", "p");
+        await AwaitCalls(silos, nameof(IKeyspaceGrain.Txn), 3);
+        Assert.Equal(2, RangesOf(silos).Count);
+
+        silos.Log.Resume();
+
+        await Task.WhenAll(running, earlier, split, later).WaitAsync(TwoSilos.Timeout, Cancellation);
+        Assert.Equal((2, 3), (silos.Log.Appends, RangesOf(silos).Count));
+        Assert.Equal(["a", "b", "g", "n", "o", "p"], await silos.Keys());
+    }
+
+    [Fact]
+    public async Task A_write_that_waits_behind_a_split_latches_only_the_new_ranges()
+    {
+        await using var silos = await TwoSilos.Start();
+        await Split(silos);
+        silos.Log.Stall();
+        var running = PutBoth(silos, "a", "n");
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
+        var split = RequestSplit(silos, "f");
+        await AwaitCalls(silos, nameof(IKeyspaceGrain.ChangeRanges), 1);
+        var deleting = DeleteAll(silos);
+        await AwaitCalls(silos, nameof(IKeyspaceGrain.DeleteRange), 1);
+
+        silos.Log.Resume();
+
+        await Task.WhenAll(running, split, deleting).WaitAsync(TwoSilos.Timeout, Cancellation);
+        Assert.Equal(2 + 3, silos.CallsOf(nameof(IKeyRangeGrain.Latch)));
+        Assert.Empty(await silos.Keys());
+    }
+
+    [Fact]
     public async Task A_compaction_outlasts_the_response_timeout_of_other_calls()
     {
         var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
@@ -112,6 +205,31 @@ public sealed class KeyspaceGrainTests
     private static IKeyspaceGrain Keyspace(TwoSilos silos) =>
         silos.Grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(TwoSilos.Term));
 
+    private static RangeMap RangesOf(TwoSilos silos) => silos.Leader.GetRequiredService<Replica>().State.Ranges!;
+
+    private static Task AwaitCalls(TwoSilos silos, string method, int count) =>
+        TwoSilos.WaitUntil($"{count} calls of {method} have arrived", () => silos.CallsOf(method) == count);
+
+    private static PutRequest PutOf(string key) => new() { Key = ByteString.CopyFromUtf8(key) };
+
+    private static Task<PutResponse> Put(IKeyRangeGrain range, string key) => range.Put(PutOf(key), Caller.Server, Cancellation).AsTask();
+
+    private static Task<TxnResponse> PutBoth(TwoSilos silos, string first, string second)
+    {
+        var txn = new TxnRequest();
+        txn.Success.Add([new RequestOp { RequestPut = PutOf(first) }, new RequestOp { RequestPut = PutOf(second) }]);
+        return Keyspace(silos).Txn(txn, Caller.Server, null, Cancellation).AsTask();
+    }
+
+    private static Task<DeleteRangeResponse> DeleteAll(TwoSilos silos)
+    {
+        var deletion = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("z") };
+        return Keyspace(silos).DeleteRange(deletion, Caller.Server, null, Cancellation).AsTask();
+    }
+
+    private static Task<long> RequestSplit(TwoSilos silos, string key) =>
+        Keyspace(silos).ChangeRanges(ByteString.CopyFromUtf8(key), isSplit: true, isAutomatic: false, Caller.Server, Cancellation).AsTask();
+
     // Cancels a write once the leader has opened its latch, which is the last of the given number.
     private static async Task CancelWhileLatching(TwoSilos silos, Task write, CancellationTokenSource deadline, int latches)
     {
@@ -133,7 +251,7 @@ public sealed class KeyspaceGrainTests
     {
         var split = new RangeChange(ByteString.CopyFromUtf8(key), IsSplit: true, IsAutomatic: false);
         await silos.Log.Administer(new RangeChangeRecord(split), Caller.Server);
-        var map = silos.Leader.GetRequiredService<Replica>().State.Ranges!;
+        var map = RangesOf(silos);
         return (RangeAt(0), RangeAt(1));
 
         IKeyRangeGrain RangeAt(int at) => silos.Grains.GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(TwoSilos.Term, map.IdAt(at)));

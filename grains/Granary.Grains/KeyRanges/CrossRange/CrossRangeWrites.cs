@@ -3,9 +3,9 @@ using Granary.Grains.KeyRanges.Batches;
 using Granary.Grains.Stores;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Keys;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
-using Granary.Storage.Replicas.Views;
 
 namespace Granary.Grains.KeyRanges.CrossRange;
 
@@ -24,7 +24,6 @@ internal sealed class CrossRangeWrites
     private readonly Func<RangeLatch> _newLatch;
     private readonly KeyRangeOptions _options;
     private readonly KeyRangeMetrics _metrics;
-    private readonly CrossRangeQueue _queue;
 
     public CrossRangeWrites(GrainId grain, Replica replica, ICommitLog log, Func<RangeLatch> newLatch, KeyRangeOptions options, KeyRangeMetrics metrics)
     {
@@ -35,8 +34,11 @@ internal sealed class CrossRangeWrites
         _newLatch = newLatch;
         _options = options;
         _metrics = metrics;
-        _queue = new CrossRangeQueue(options, Commit);
+        Queue = new CrossRangeQueue(replica, options, Commit);
     }
+
+    /// <summary>Orders these writes, and any other work that must not share their ranges.</summary>
+    public CrossRangeQueue Queue { get; }
 
     /// <summary>Executes a write. If its token is canceled before it has its ranges, it is never written.</summary>
     public async Task<IMessage> Execute(
@@ -46,11 +48,7 @@ internal sealed class CrossRangeWrites
         {
             cancellationToken.ThrowIfCancellationRequested();
             using var write = new PendingWrite(request, caller, request.CalculateSize(), _grain, _metrics, cancellationToken, reservation);
-            using (var view = _replica.View())
-            {
-                _queue.Add(write, [.. PositionsOf([write], view).Select(view.State.Ranges!.IdAt)]);
-            }
-
+            Queue.Add(write);
             try
             {
                 return await write.Completion;
@@ -65,27 +63,16 @@ internal sealed class CrossRangeWrites
         }
     }
 
-    private static HashSet<int> PositionsOf(List<PendingWrite> writes, ReplicaView view)
-    {
-        var positions = new HashSet<int>();
-        foreach (var write in writes)
-        {
-            RangesTouched.Add(write.Request, view, positions);
-        }
-
-        return positions;
-    }
-
-    private async Task Commit(List<PendingWrite> batch)
+    private async Task Commit(List<PendingWrite> batch, RangeId[] ranges)
     {
         // The batch runs in the context of one of its requests, but its grain calls belong to none.
         RequestContext.Clear();
         try
         {
             await using var latch = _newLatch();
-            await latch.Acquire(view => PositionsOf(batch, view), () => batch.TrueForAll(static write => write.Completion.IsCompleted));
+            await latch.Acquire(ranges, abandoned: AllEnded(batch));
             batch.RemoveAll(static write => !write.TryTake());
-            var committer = CommitterOf(latch);
+            var committer = CommitterOf(ranges);
             while (batch.Count > 0)
             {
                 var result = await committer.Commit(batch, isAlone: true);
@@ -103,6 +90,10 @@ internal sealed class CrossRangeWrites
         }
     }
 
+    // It never fails: the writes' callers observe their errors.
+    private static async Task AllEnded(List<PendingWrite> writes) =>
+        await Task.WhenAll(writes.Select(static Task (write) => write.Completion)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
     // A bulk deletion is evaluated while the ranges keep running, and must still be valid once they are latched.
     private async Task CommitBulkDeletion(PendingWrite write)
     {
@@ -113,14 +104,7 @@ internal sealed class CrossRangeWrites
             {
                 using var deletion = new BulkDeletionWrite(write, _replica.View(), _options.MaxBatchChanges);
                 await deletion.Evaluate();
-                await using var latch = _newLatch();
-                await latch.Acquire(view => PositionsOf([write], view));
-                using (var now = _replica.View())
-                {
-                    deletion.CheckOverlap(now);
-                }
-
-                result = await CommitterOf(latch).Commit(deletion);
+                result = await Queue.RunAlone(view => RangesTouched.Of(write.Request, view), ranges => Commit(deletion, ranges));
             }
             while (result.BulkDeletions.Count > 0);
         }
@@ -130,5 +114,17 @@ internal sealed class CrossRangeWrites
         }
     }
 
-    private BatchCommitter CommitterOf(RangeLatch latch) => new(_term, latch.Ranges, _replica, _log, _options, _metrics);
+    private async Task<BatchResult> Commit(BulkDeletionWrite deletion, RangeId[] ranges)
+    {
+        await using var latch = _newLatch();
+        await latch.Acquire(ranges, abandoned: null);
+        using (var now = _replica.View())
+        {
+            deletion.CheckOverlap(now);
+        }
+
+        return await CommitterOf(ranges).Commit(deletion);
+    }
+
+    private BatchCommitter CommitterOf(RangeId[] ranges) => new(_term, ranges, _replica, _log, _options, _metrics);
 }

@@ -20,7 +20,13 @@ internal sealed class LatchTable(TimeProvider time)
     }
 
     /// <summary>Called by the holder after each range that it gets, so that the lifetime bounds each wait and not their sum.</summary>
-    public void Extend(Guid id, TimeSpan lifetime) => _latches[id].Deadline = After(lifetime);
+    public void Extend(Guid id, TimeSpan lifetime)
+    {
+        if (_latches.TryGetValue(id, out var latch))
+        {
+            latch.Deadline = After(lifetime);
+        }
+    }
 
     /// <summary>Called by the holder: returns whether it still has its ranges. If so, the latch can no longer expire.</summary>
     public bool TryPin(Guid id) => _latches.TryGetValue(id, out var latch) && latch.TryLeave(Latch.Pinned);

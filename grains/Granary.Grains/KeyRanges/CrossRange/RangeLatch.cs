@@ -1,70 +1,40 @@
-using Google.Protobuf;
 using Granary.Grains.Placement;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
-using Granary.Storage.Replicas;
-using Granary.Storage.Replicas.Views;
 
 namespace Granary.Grains.KeyRanges.CrossRange;
 
-/// <summary>Pauses several ranges for one holder, which may then write to them, split them or merge them. Only the keyspace grain uses it, on its scheduler.</summary>
+/// <summary>Pauses several ranges, so that one holder can write to them. Only the keyspace grain uses it, on its scheduler.</summary>
 /// <remarks>
-/// Every holder latches in key order, so none waits in a cycle. A latched range cannot be split or merged, because that needs its latch too. If the next
-/// range is retired while the holder waits for it, the holder keeps what it has and continues with that range's successors. It never starts over, so changes
-/// of the map cannot starve it.
+/// It asks all ranges concurrently, so they finish their batches in the same flushes. That cannot deadlock, because the
+/// <see cref="CrossRangeQueue"/> gives a range to one holder at a time.
 /// </remarks>
-internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory grains, LatchTable latches, TimeSpan lifetime)
-    : IAsyncDisposable
+internal sealed class RangeLatch(long term, StoreGrainFactory grains, LatchTable latches, TimeSpan lifetime) : IAsyncDisposable
 {
+    private const ConfigureAwaitOptions IgnoringFailure =
+        ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
+
     private readonly Guid _id = latches.Open(lifetime);
-    private readonly List<RangeId> _held = [];
+    private readonly List<(IKeyRangeGrain Range, Task Granted)> _requests = [];
 
-    /// <summary>The latched ranges, in key order.</summary>
-    public IReadOnlyList<RangeId> Ranges => _held;
-
-    /// <param name="needed">Returns the positions of the ranges to latch, in a view's map. It is called again when the map has changed.</param>
-    /// <param name="isAbandoned">Whether the holder no longer needs the latch. Each further range would block those that it has.</param>
+    /// <param name="ranges">The ranges to pause.</param>
+    /// <param name="abandoned">Completes when the holder no longer needs the latch; null if it always does.</param>
     /// <exception cref="RetryException">The latch expired or was abandoned before it had all ranges.</exception>
-    public async Task Acquire(Func<ReplicaView, IEnumerable<int>> needed, Func<bool>? isAbandoned = null)
+    public async Task Acquire(RangeId[] ranges, Task? abandoned)
     {
-        RangeMap? map = null;
-        Queue<int> remaining = [];
-        ByteString? lastStart = null;
-        while (true)
+        foreach (var range in ranges)
         {
-            if (!ReferenceEquals(map, replica.State.Ranges))
-            {
-                using var view = replica.View();
-                map = view.State.Ranges!;
-                var last = lastStart is null ? -1 : map.Find(lastStart);
-                remaining = new Queue<int>(needed(view).Where(position => position > last).Order());
-            }
-
-            if (!remaining.TryDequeue(out var next))
-            {
-                break;
-            }
-
-            if (isAbandoned?.Invoke() is true)
-            {
-                throw new RetryException(RetryReason.RangesChanged);
-            }
-
-            var range = map!.IdAt(next);
-            _held.Add(range);
-            await GrainOf(range).Latch(_id, CancellationToken.None);
-            latches.Extend(_id, lifetime);
-            if (replica.State.Ranges!.Contains([range]))
-            {
-                lastStart = map.StartAt(next);
-            }
-            else
-            {
-                _held.Remove(range);
-                await GrainOf(range).Release(_id);
-            }
+            var grain = grains.GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(term, range));
+            _requests.Add((grain, Request(grain)));
         }
 
+        var granted = Task.WhenAll(_requests.Select(static request => request.Granted));
+        if (abandoned is not null && await Task.WhenAny(granted, abandoned) != granted)
+        {
+            throw new RetryException(RetryReason.RangesChanged);
+        }
+
+        await granted;
         if (!latches.TryPin(_id))
         {
             throw new RetryException(RetryReason.RangesChanged);
@@ -75,9 +45,18 @@ internal sealed class RangeLatch(long term, Replica replica, StoreGrainFactory g
     {
         // A range that misses its release, because it is deactivating, resumes when it finds the latch closed.
         latches.Close(_id);
-        await Task.WhenAll(_held.Select(range => GrainOf(range).Release(_id).AsTask()))
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await Task.WhenAll(_requests.Select(request => Release(request.Range, request.Granted))).ConfigureAwait(IgnoringFailure);
     }
 
-    private IKeyRangeGrain GrainOf(RangeId range) => grains.GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(term, range));
+    private async Task Request(IKeyRangeGrain range)
+    {
+        await range.Latch(_id, CancellationToken.None);
+        latches.Extend(_id, lifetime);
+    }
+
+    private async Task Release(IKeyRangeGrain range, Task granted)
+    {
+        await granted.ConfigureAwait(IgnoringFailure);
+        await range.Release(_id);
+    }
 }

@@ -36,17 +36,17 @@ public static class RangesTouched
             }
         });
 
-    /// <summary>Adds the positions of the ranges of any write. Those of a revocation depend on the state.</summary>
-    internal static void Add(IMessage request, ReplicaView view, HashSet<int> positions)
+    /// <summary>The positions of the ranges of any write. Those of a revocation depend on the state.</summary>
+    internal static IEnumerable<int> Of(IMessage request, ReplicaView view)
     {
         if (request is LeaseRevokeRequest revoke)
         {
-            positions.UnionWith(OfLease(revoke.ID, view));
+            return OfLease(revoke.ID, view);
         }
-        else
-        {
-            Add(request, view.State.Ranges!, positions);
-        }
+
+        var positions = new HashSet<int>();
+        Add(request, view.State.Ranges!, positions);
+        return positions;
     }
 
     /// <summary>The one range that any write needs, which is the first if it has no key; null if it needs several.</summary>
