@@ -45,6 +45,9 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private Task _pump = Task.CompletedTask;
     private bool _isDeactivating;
 
+    // Set from a latch's release until the pump has started the next batch.
+    private TaskCompletionSource? _resuming;
+
     // The last map that was checked for this range, and the timer that runs once the range is gone from it.
     private RangeMap? _checkedMap;
     private IGrainTimer? _retirement;
@@ -136,10 +139,14 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         await granted;
     }
 
-    public ValueTask Release(Guid latch)
+    public async ValueTask Release(Guid latch)
     {
-        _latches.Release(latch);
-        return default;
+        if (_latches.TryRelease(latch))
+        {
+            // A split may be waiting for this call. If it overtook the next batch each time, the queued writes would starve.
+            _resuming = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            await _resuming.Task;
+        }
     }
 
     // Unless the silo is stopping, the next activation takes the queued writes.
@@ -182,6 +189,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
                 }
 
                 StartBatch();
+                EndResuming();
             }
             while (!TryPause());
 
@@ -191,7 +199,14 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         {
             // Fail the queued writes. The next write wakes the grain again.
             _writer.Queue.FailAll(exception);
+            EndResuming();
         }
+    }
+
+    private void EndResuming()
+    {
+        _resuming?.SetResult();
+        _resuming = null;
     }
 
     private async Task GrantLatch()

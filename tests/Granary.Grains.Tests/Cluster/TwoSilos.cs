@@ -43,11 +43,12 @@ internal sealed class TwoSilos : IAsyncDisposable
             var replica = isLeader ? _leaderReplica : _followerReplica;
             silo.Services.AddGranaryStore(options, replica, isLeader ? Log : new InMemoryLog(), new FixedLeadership(isLeader));
 
-            silo.AddIncomingGrainCallFilter(call =>
+            silo.AddIncomingGrainCallFilter(async call =>
             {
                 var invocation = call.Invoke();
                 _calls.Enqueue(call.MethodName);
-                return invocation;
+                await invocation;
+                AfterCall?.Invoke(call.MethodName);
             });
 
             // Longer than Timeout, so that Orleans' own timeout cannot stand in for a cancellation.
@@ -68,6 +69,9 @@ internal sealed class TwoSilos : IAsyncDisposable
     public static long Term => AppliedLog.Founding.Term;
 
     public InMemoryLog Log { get; }
+
+    /// <summary>Receives the method of each grain call that returns, on the grain's scheduler.</summary>
+    public Action<string>? AfterCall { get; set; }
 
     public IServiceProvider Leader => Silo(isLeader: true).ServiceProvider;
 

@@ -110,6 +110,25 @@ public sealed class KeyspaceGrainTests
     }
 
     [Fact]
+    public async Task A_release_returns_only_after_the_queued_writes_have_reached_the_log()
+    {
+        await using var silos = await TwoSilos.Start();
+        using var queued = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().Queued);
+        var held = await Latch(silos, silos.Range);
+        var put = silos.Put("a", Cancellation);
+        await TwoSilos.WaitUntil("the put is queued", () => queued.Value == 1);
+        var appendsAtRelease = 0;
+        silos.AfterCall = method => appendsAtRelease += method == nameof(IKeyRangeGrain.Release) ? silos.Log.Appends : 0;
+        silos.Log.Stall();
+
+        await silos.Range.Release(held);
+
+        Assert.Equal(1, appendsAtRelease);
+        silos.Log.Resume();
+        await put;
+    }
+
+    [Fact]
     public async Task A_split_does_not_wait_for_its_ranges_batch()
     {
         await using var silos = await TwoSilos.Start();

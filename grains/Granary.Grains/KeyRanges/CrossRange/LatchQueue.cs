@@ -19,15 +19,18 @@ internal sealed class LatchQueue(LatchTable latches, TimeSpan checkInterval)
         return request.Granted.Task;
     }
 
-    /// <summary>Resumes the range if this latch holds it.</summary>
-    public void Release(Guid latch)
+    /// <summary>Resumes the range if this latch holds it, and returns whether it did.</summary>
+    public bool TryRelease(Guid latch)
     {
-        if (_isHeld && _requests.TryPeek(out var holder) && holder.Id == latch)
+        if (!_isHeld || !_requests.TryPeek(out var holder) || holder.Id != latch)
         {
-            _requests.Dequeue();
-            _isHeld = false;
-            holder.Released.TrySetResult();
+            return false;
         }
+
+        _requests.Dequeue();
+        _isHeld = false;
+        holder.Released.TrySetResult();
+        return true;
     }
 
     /// <summary>Grants the range to the first in the queue, and waits until it is released or expires.</summary>
