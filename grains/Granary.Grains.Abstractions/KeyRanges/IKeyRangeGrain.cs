@@ -17,7 +17,7 @@ public interface IKeyRangeGrain : IGrainWithStringKey, IRangeWriter
     [Alias("Latch")]
     ValueTask Latch(Guid latch, CancellationToken cancellationToken);
 
-    /// <summary>Resumes the range, and returns once its queued writes are in a batch.</summary>
+    /// <summary>Resumes the range, and returns once it has started its next commit, if it has one.</summary>
     /// <remarks>Releasing a latch that is not held is not an error, because it may have expired.</remarks>
     [Alias("Release")]
     ValueTask Release(Guid latch);

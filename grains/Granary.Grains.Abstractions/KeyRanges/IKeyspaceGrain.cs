@@ -43,7 +43,7 @@ public interface IKeyspaceGrain : IGrainWithStringKey
     [Alias("SetAlarm")]
     ValueTask<long> SetAlarm(AlarmMember alarm, bool isUp, [Immutable] Caller caller);
 
-    /// <summary>Splits a range or merges two, between two of their batches. The parameters are those of <see cref="Mvcc.Keys.RangeChange"/>.</summary>
+    /// <summary>Splits a range or merges two. The parameters are those of <see cref="Mvcc.Keys.RangeChange"/>.</summary>
     /// <returns>As <see cref="SetAlarm"/>.</returns>
     [Alias("ChangeRanges")]
     ValueTask<long> ChangeRanges(ByteString key, bool isSplit, bool isAutomatic, [Immutable] Caller caller, CancellationToken cancellationToken);

@@ -45,7 +45,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private Task _pump = Task.CompletedTask;
     private bool _isDeactivating;
 
-    // Set from a latch's release until the pump has started the next batch.
+    // Set from a latch's release until the pump has started the next commit.
     private TaskCompletionSource? _resuming;
 
     // The last map that was checked for this range, and the timer that runs once the range is gone from it.
@@ -222,6 +222,8 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     {
         if (_bulkDeletions.TryTake(out var deletion))
         {
+            // The released latch's other ranges must not wait for this commit.
+            EndResuming();
             using (deletion)
             {
                 _bulkDeletions.OnCommit(await _committer.Commit(deletion));

@@ -31,7 +31,7 @@ public sealed record KeyRangeOptions
     /// <summary>How often a latched range checks whether the latch's deadline has passed.</summary>
     public TimeSpan LatchCheckInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long a write to several ranges may hold some of them while it waits for the next one.</summary>
+    /// <summary>How long a write to several ranges may hold some of them while it waits for another. Each retry doubles it.</summary>
     public TimeSpan LatchLifetime { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The maximum number of queued long scans. Further ones fail with "too many requests".</summary>

@@ -3,7 +3,7 @@ namespace Granary.Mvcc.Errors;
 /// <summary>The cause of a <see cref="RetryException"/>, which determines what the next attempt waits for.</summary>
 public enum RetryReason
 {
-    /// <summary>The write does not belong to the ranges that were about to commit it, or its latch expired. It is routed again.</summary>
+    /// <summary>The write does not belong to the ranges that were about to commit it. It is routed again.</summary>
     RangesChanged,
 
     /// <summary>The usage of a prefix with a quota is being counted, or is about to fall.</summary>

@@ -51,8 +51,8 @@ public interface ICommitLog
     Task Compact(long revision, Caller caller);
 
     /// <summary>
-    /// Appends a record that requires the root role: an alarm, this member's peer URLs, a limit, lease checkpoints, or a change of ranges
-    /// that the caller has latched. Records are appended in the order of the calls. Returns once it applies to every evaluated write.
+    /// Appends a record that requires the root role: an alarm, this member's peer URLs, a limit, lease checkpoints, or a change of ranges.
+    /// Records are appended in the order of the calls. Returns once it applies to every evaluated write.
     /// </summary>
     /// <exception cref="Mvcc.Errors.EtcdException">The record is not valid at its position in the log, or the append failed as it can for a batch.</exception>
     Task Administer(LogRecord record, Caller caller);

@@ -27,7 +27,7 @@ internal sealed class TwoSilos : IAsyncDisposable
     private readonly Replica _leaderReplica = new(new MemoryStore());
     private readonly Replica _followerReplica = new(new MemoryStore());
     private readonly InProcessTestCluster _cluster;
-    private readonly ConcurrentQueue<string> _calls = new();
+    private readonly ConcurrentQueue<(string Method, object? FirstArgument)> _calls = new();
 
     private TwoSilos(TimeProvider? leaderTime, TimeProvider? followerMessagingTime, KeyRangeOptions options)
     {
@@ -45,8 +45,9 @@ internal sealed class TwoSilos : IAsyncDisposable
 
             silo.AddIncomingGrainCallFilter(async call =>
             {
+                var argument = call.Request.GetArgumentCount() == 0 ? null : call.Request.GetArgument(0);
                 var invocation = call.Invoke();
-                _calls.Enqueue(call.MethodName);
+                _calls.Enqueue((call.MethodName, argument));
                 await invocation;
                 AfterCall?.Invoke(call.MethodName);
             });
@@ -101,7 +102,10 @@ internal sealed class TwoSilos : IAsyncDisposable
         Eventually.Holds(what, () => Task.FromResult(condition()), Timeout, Cancellation);
 
     /// <summary>The number of grain calls of a method that have begun to run.</summary>
-    public int CallsOf(string method) => _calls.Count(name => name == method);
+    public int CallsOf(string method) => _calls.Count(call => call.Method == method);
+
+    /// <summary>The first argument of the last such call.</summary>
+    public T LastArgumentOf<T>(string method) => (T)_calls.Last(call => call.Method == method).FirstArgument!;
 
     /// <summary>Puts a key from the follower.</summary>
     public Task<PutResponse> Put(string key, CancellationToken cancellationToken) => Put(key, lease: 0, cancellationToken);

@@ -16,7 +16,7 @@ namespace Granary.Grains.Tests.KeyRanges;
 /// <summary>Calls from a follower to the leader's keyspace grain.</summary>
 public sealed class KeyspaceGrainTests
 {
-    private static readonly TimeSpan LongLatch = 2 * TwoSilos.Timeout;
+    private static readonly TimeSpan LongLatch = TimeSpan.FromDays(1);
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -107,6 +107,36 @@ public sealed class KeyspaceGrainTests
 
         await Task.WhenAll([.. inFlight, deleting, .. later]).WaitAsync(TwoSilos.Timeout, Cancellation);
         Assert.Equal(["b", "o"], await silos.Keys());
+    }
+
+    [Fact]
+    public async Task An_expired_latch_is_retried_with_twice_the_lifetime()
+    {
+        var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
+        var options = new KeyRangeOptions();
+        await using var silos = await TwoSilos.Start(leaderTime: time, options: options);
+        var latches = silos.Leader.GetRequiredService<LatchTable>();
+        var (slow, idle) = await Split(silos);
+        var held = await Latch(silos, slow);
+        var deleting = DeleteAll(silos);
+        await AwaitCalls(silos, nameof(IKeyRangeGrain.Latch), 3);
+        var next = Latch(silos, slow);
+        await AwaitCalls(silos, nameof(IKeyRangeGrain.Latch), 4);
+
+        // The idle range commits this only after the latch has expired. Its grant may extend the latch after an advance.
+        var put = Put(idle, "n");
+        await TwoSilos.WaitUntil("the idle range resumes", () =>
+        {
+            time.Advance(options.LatchLifetime / 10);
+            return put.IsCompleted;
+        });
+        await slow.Release(held);
+        await AwaitCalls(silos, nameof(IKeyRangeGrain.Latch), 6);
+        time.Advance(1.5 * options.LatchLifetime);
+
+        Assert.False(latches.TryExpire(silos.LastArgumentOf<Guid>(nameof(IKeyRangeGrain.Latch))));
+        await slow.Release(await next);
+        Assert.Equal(1, (await deleting.WaitAsync(TwoSilos.Timeout, Cancellation)).Deleted);
     }
 
     [Fact]

@@ -65,7 +65,7 @@ internal sealed class CrossRangeWrites
 
     private async Task Commit(List<PendingWrite> batch, RangeId[] ranges)
     {
-        // The batch runs in the context of one of its requests, but its grain calls belong to none.
+        // The batch runs in the context of some request, but its grain calls belong to none.
         RequestContext.Clear();
         try
         {
