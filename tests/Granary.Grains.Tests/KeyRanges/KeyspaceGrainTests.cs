@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Tests.Cluster;
@@ -28,7 +27,7 @@ public sealed class KeyspaceGrainTests
         var first = silos.Put("first", Cancellation);
         await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
 
-        var put = new PutRequest { Key = ByteString.CopyFromUtf8("latched") };
+        var put = PutOf("latched");
         using var deadline = new CancellationTokenSource();
         await CancelWhileLatching(silos, Keyspace(silos).Put(put, Caller.Server, deadline.Token).AsTask(), deadline, latches: 1);
 
@@ -76,13 +75,12 @@ public sealed class KeyspaceGrainTests
         await using var silos = await TwoSilos.Start(options: new KeyRangeOptions { LatchLifetime = LongLatch });
         var (first, second) = await Split(silos);
         var held = await Task.WhenAll(Latch(silos, first), Latch(silos, second));
-        var deletion = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("z") };
         using var deadline = new CancellationTokenSource();
-        var deleting = Keyspace(silos).DeleteRange(deletion, Caller.Server, null, deadline.Token).AsTask();
+        var deleting = DeleteAll(silos, deadline.Token);
         await CancelWhileLatching(silos, deleting, deadline, latches: 3);
 
         await first.Release(held[0]);
-        var put = first.Put(new PutRequest { Key = deletion.Key }, Caller.Server, Cancellation).AsTask();
+        var put = Put(first, "a");
 
         await put.WaitAsync(TwoSilos.Timeout, Cancellation);
         Assert.Equal(["a"], await silos.Keys());
@@ -98,7 +96,7 @@ public sealed class KeyspaceGrainTests
         silos.Log.Stall();
         Task[] inFlight = [Put(first, "a"), Put(second, "n")];
         await TwoSilos.WaitUntil("both batches wait for the log", () => silos.Log.Appends == 2);
-        var deleting = DeleteAll(silos);
+        var deleting = DeleteAll(silos, Cancellation);
         await AwaitCalls(silos, nameof(IKeyRangeGrain.Latch), 2);
         Task[] later = [Put(first, "b"), Put(second, "o")];
         await TwoSilos.WaitUntil("the later puts are queued", () => queued.Value == 2);
@@ -118,7 +116,7 @@ public sealed class KeyspaceGrainTests
         var latches = silos.Leader.GetRequiredService<LatchTable>();
         var (slow, idle) = await Split(silos);
         var held = await Latch(silos, slow);
-        var deleting = DeleteAll(silos);
+        var deleting = DeleteAll(silos, Cancellation);
         await AwaitCalls(silos, nameof(IKeyRangeGrain.Latch), 3);
         var next = Latch(silos, slow);
         await AwaitCalls(silos, nameof(IKeyRangeGrain.Latch), 4);
@@ -191,10 +189,7 @@ public sealed class KeyspaceGrainTests
     public async Task A_split_waits_for_earlier_writes_across_its_range_and_later_writes_join_their_batch()
     {
         await using var silos = await TwoSilos.Start();
-        await Split(silos);
-        silos.Log.Stall();
-        var running = PutBoth(silos, "a", "n");
-        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
+        var running = await StallWriteAcrossRanges(silos);
         var earlier = PutBoth(silos, "b", "o");
         await AwaitCalls(silos, nameof(IKeyspaceGrain.Txn), 2);
         var split = RequestSplit(silos, "f");
@@ -214,13 +209,10 @@ public sealed class KeyspaceGrainTests
     public async Task A_write_that_waits_behind_a_split_latches_only_the_new_ranges()
     {
         await using var silos = await TwoSilos.Start();
-        await Split(silos);
-        silos.Log.Stall();
-        var running = PutBoth(silos, "a", "n");
-        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
+        var running = await StallWriteAcrossRanges(silos);
         var split = RequestSplit(silos, "f");
         await AwaitCalls(silos, nameof(IKeyspaceGrain.ChangeRanges), 1);
-        var deleting = DeleteAll(silos);
+        var deleting = DeleteAll(silos, Cancellation);
         await AwaitCalls(silos, nameof(IKeyspaceGrain.DeleteRange), 1);
 
         silos.Log.Resume();
@@ -259,7 +251,7 @@ public sealed class KeyspaceGrainTests
     private static Task AwaitCalls(TwoSilos silos, string method, int count) =>
         TwoSilos.WaitUntil($"{count} calls of {method} have arrived", () => silos.CallsOf(method) == count);
 
-    private static PutRequest PutOf(string key) => new() { Key = ByteString.CopyFromUtf8(key) };
+    private static PutRequest PutOf(string key) => new() { Key = Bytes(key) };
 
     private static Task<PutResponse> Put(IKeyRangeGrain range, string key) => range.Put(PutOf(key), Caller.Server, Cancellation).AsTask();
 
@@ -270,14 +262,24 @@ public sealed class KeyspaceGrainTests
         return Keyspace(silos).Txn(txn, Caller.Server, null, Cancellation).AsTask();
     }
 
-    private static Task<DeleteRangeResponse> DeleteAll(TwoSilos silos)
+    // Splits the keyspace at "m", and returns a write to "a" and "n" that holds both ranges until the log resumes.
+    private static async Task<Task> StallWriteAcrossRanges(TwoSilos silos)
     {
-        var deletion = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("z") };
-        return Keyspace(silos).DeleteRange(deletion, Caller.Server, null, Cancellation).AsTask();
+        await Split(silos);
+        silos.Log.Stall();
+        var running = PutBoth(silos, "a", "n");
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Cancellation);
+        return running;
+    }
+
+    private static Task<DeleteRangeResponse> DeleteAll(TwoSilos silos, CancellationToken cancellationToken)
+    {
+        var deletion = new DeleteRangeRequest { Key = Bytes("a"), RangeEnd = Bytes("z") };
+        return Keyspace(silos).DeleteRange(deletion, Caller.Server, null, cancellationToken).AsTask();
     }
 
     private static Task<long> RequestSplit(TwoSilos silos, string key) =>
-        Keyspace(silos).ChangeRanges(ByteString.CopyFromUtf8(key), isSplit: true, isAutomatic: false, Caller.Server, Cancellation).AsTask();
+        Keyspace(silos).ChangeRanges(Bytes(key), isSplit: true, isAutomatic: false, Caller.Server, Cancellation).AsTask();
 
     // Cancels a write once the leader has opened its latch, which is the last of the given number.
     private static async Task CancelWhileLatching(TwoSilos silos, Task write, CancellationTokenSource deadline, int latches)
@@ -298,7 +300,7 @@ public sealed class KeyspaceGrainTests
 
     private static async Task<(IKeyRangeGrain, IKeyRangeGrain)> Split(TwoSilos silos, string key = "m")
     {
-        var split = new RangeChange(ByteString.CopyFromUtf8(key), IsSplit: true, IsAutomatic: false);
+        var split = new RangeChange(Bytes(key), IsSplit: true, IsAutomatic: false);
         await silos.Log.Administer(new RangeChangeRecord(split), Caller.Server);
         var map = RangesOf(silos);
         return (RangeAt(0), RangeAt(1));
