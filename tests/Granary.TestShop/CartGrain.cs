@@ -35,6 +35,12 @@ internal sealed class CartGrain([PersistentState("cart")] IPersistentState<CartS
 
     public Task<long> Count() => Task.FromResult(cart.State.Items);
 
+    public async Task<long> Clear()
+    {
+        await cart.ClearStateAsync();
+        return cart.State.Items;
+    }
+
     public Task<long> Attach()
     {
         cart.State.Attachment = RandomNumberGenerator.GetBytes(10_000);

@@ -10,6 +10,9 @@ public interface ICartGrain : IGrainWithStringKey
 
     Task<long> Count();
 
+    /// <summary>Clears the state. Returns the number of items.</summary>
+    Task<long> Clear();
+
     /// <summary>Adds an item that makes the state larger than several chunks.</summary>
     Task<long> Attach();
 

@@ -14,9 +14,15 @@ internal sealed class ShipmentGrain(IGranaryClient store) : Grain, IGrainWithStr
         (Commit _, StreamSequenceToken? _) => store.PutAsync($"shipped/{this.GetPrimaryKeyString()}", ""));
 }
 
-/// <summary>Puts <c>billed/ID</c> for <c>orders/ID</c>, through a subscription of the providers.</summary>
+/// <summary>Puts <c>billed/ID</c> for <c>orders/ID</c>, and <c>amended/ID</c> for the keys below it.</summary>
 [ImplicitGranarySubscription("orders/")]
 internal sealed class InvoiceGrain(IGranaryClient store) : Grain, IGranarySubscriber
 {
-    public Task OnChangesAsync(GranaryChanges changes) => store.PutAsync($"billed/{this.GetPrimaryKeyString()}", "");
+    public Task OnChangesAsync(GranaryChanges changes) => Task.WhenAll(changes.Events.Select(change => Record(change.Key.ToString())));
+
+    private Task Record(string key)
+    {
+        var order = this.GetPrimaryKeyString();
+        return store.PutAsync(key == $"orders/{order}" ? $"billed/{order}" : $"amended/{order}", "");
+    }
 }

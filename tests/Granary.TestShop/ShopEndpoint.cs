@@ -42,7 +42,7 @@ internal sealed class ShopEndpoint(string url, TimeSpan drain, IGrainFactory gra
         try
         {
             var path = http.Request.Url!.AbsolutePath.Split('/');
-            body = $"{await Call(path[1], grains.GetGrain<ICartGrain>(path[2]))}";
+            body = $"{await Call(path[1], path[2], grains)}";
         }
         catch (Exception exception)
         {
@@ -55,15 +55,25 @@ internal sealed class ShopEndpoint(string url, TimeSpan drain, IGrainFactory gra
 
     public static string Describe(Exception exception) => $"{exception.GetBaseException().GetType().Name}: {exception.Message}";
 
-    public static async Task<object> Call(string action, ICartGrain cart) => action switch
+    public static async Task<object> Call(string action, string key, IGrainFactory grains)
     {
-        "add" => await cart.Add(),
-        "add-unsaved" => await cart.AddUnsaved(),
-        "count" => await cart.Count(),
-        "attach" => await cart.Attach(),
-        "remind" => await cart.Remind(),
-        "describe" => await cart.Describe(),
-        "exhaust" => await MemoryHog.Run(way: cart.GetPrimaryKeyString()),
-        _ => throw new ArgumentException($"There is no action '{action}'."),
-    };
+        var cart = grains.GetGrain<ICartGrain>(key);
+        var prices = grains.GetGrain<IPriceListGrain>(key);
+        return action switch
+        {
+            "add" => await cart.Add(),
+            "add-unsaved" => await cart.AddUnsaved(),
+            "count" => await cart.Count(),
+            "clear" => await cart.Clear(),
+            "attach" => await cart.Attach(),
+            "remind" => await cart.Remind(),
+            "describe" => await cart.Describe(),
+            "follow" => await prices.Follow(),
+            "following" => await prices.Describe(),
+            "rewind" => await prices.Rewind(),
+            "unfollow" => await prices.Unfollow(),
+            "exhaust" => await MemoryHog.Run(way: key),
+            _ => throw new ArgumentException($"There is no action '{action}'."),
+        };
+    }
 }

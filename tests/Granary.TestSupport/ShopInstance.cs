@@ -65,8 +65,7 @@ public sealed class ShopInstance
             Generous,
             _cancellation);
 
-        async Task<bool> HasKeys(string folder) =>
-            (await Read(new RangeRequest { Key = Utf8Text.Bytes($"{folder}/"), RangeEnd = Utf8Text.Bytes($"{folder}0") })).Count > 0;
+        async Task<bool> HasKeys(string folder) => (await ReadFolder(folder)).Count > 0;
     }
 
     /// <summary>Waits for the next tick of a cart's reminder.</summary>
@@ -75,6 +74,10 @@ public sealed class ShopInstance
     /// <summary>Returns how often a key has been put.</summary>
     public async Task<long> VersionOf(string key) =>
         (await Read(new RangeRequest { Key = Utf8Text.Bytes(key) })).Kvs.SingleOrDefault()?.Version ?? 0;
+
+    /// <summary>Returns the key-values below a key.</summary>
+    public async Task<IReadOnlyList<KeyValue>> ReadFolder(string folder) =>
+        (await Read(new RangeRequest { Key = Utf8Text.Bytes($"{folder}/"), RangeEnd = Utf8Text.Bytes($"{folder}0") })).Kvs;
 
     private Task AwaitPut(string key, long afterVersion) =>
         Eventually.Holds($"{key} is put", async () => await VersionOf(key) > afterVersion, Generous, _cancellation);

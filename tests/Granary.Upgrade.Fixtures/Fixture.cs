@@ -25,6 +25,13 @@ public sealed record Fixture(string Release, string Name)
     public const string Tenant = "tenant";
     public const string Application = "application";
     public const string WebApplication = "web-application";
+    public const string Indexes = "indexes";
+    public const string Handles = "handles";
+    public const string HostedHandles = "hosted-handles";
+    public const string MoveRehearsed = "move-rehearsed";
+    public const string MoveStarted = "move-started";
+    public const string MoveFinished = "move-finished";
+    public const string MovedBack = "moved-back";
     public const string Backup = "backup";
     public const string EncryptedBackup = "encrypted-backup";
 

@@ -49,8 +49,7 @@ public static class FixtureWebShop
         var content = await Read(shop);
         await server.Stop(cancellationToken);
 
-        // The queues keep their items while a required subscriber is missing.
-        server.Variables[Queues + "RequiredSubscribers__0"] = "MissingGrain";
+        HoldQueues(server);
         await server.StartAgain(cancellationToken);
         await shop.Call("dispatch", $"{Courier}/{PendingStop}");
         for (var parcel = 0; parcel < Parcels; parcel++)
@@ -60,16 +59,28 @@ public static class FixtureWebShop
 
         await server.Stop(cancellationToken);
 
-        // The plain server delivers nothing.
-        server.Program = null;
-        server.Flags.Add("--name=default");
-        server.Flags.Add("--data-dir=.granary/default");
-        await server.StartAgain(cancellationToken);
+        await StartPlain(server, cancellationToken);
         await shop.Order(FixtureShop.PendingOrder);
         await shop.Put(PendingAddress);
         var isDelivered = await shop.VersionOf($"visited/{PendingStop}") > 0;
         await server.Stop(cancellationToken);
         return isDelivered ? throw new InvalidOperationException("The queues have no backlog.") : content;
+    }
+
+    /// <summary>The queues keep their items while a required subscriber is missing.</summary>
+    internal static void HoldQueues(Server server)
+    {
+        server.Variables[Queues + "ProviderType"] = "Granary";
+        server.Variables[Queues + "RequiredSubscribers__0"] = "MissingGrain";
+    }
+
+    /// <summary>Starts the plain server, which delivers nothing, on the shop's directory.</summary>
+    internal static Task StartPlain(Server server, CancellationToken cancellationToken)
+    {
+        server.Program = null;
+        server.Flags.Add("--name=default");
+        server.Flags.Add("--data-dir=.granary/default");
+        return server.StartAgain(cancellationToken);
     }
 
     private static Task<string> DeadLetters(ShopInstance shop) => shop.Call("dead-letters", "all");

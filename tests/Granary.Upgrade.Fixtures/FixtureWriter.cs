@@ -80,19 +80,34 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         {
             await using var cluster = await FixtureCluster.Prepare(Fixture.Tenant, cancellationToken, ClusterFlags);
             Save(Fixture.Tenant, cluster.Home, await new FixtureTenant(cluster, cancellationToken).Write());
-
-            await using var server = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
-            var shop = new ShopInstance(server, await Releases.Shop(commit, cancellationToken), cancellationToken);
-            Save(Fixture.Application, server.Home, await FixtureShop.Write(shop, cancellationToken));
         }
 
-        // The adaptive compaction was released with UseGranary().
-        if (help.Contains("adaptive", StringComparison.Ordinal))
+        // The shop needs indexes and moves, which were released with this flag.
+        if (help.Contains("--restore-to", StringComparison.Ordinal))
         {
-            await using var server = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
-            var shop = FixtureWebShop.AsShop(server, await Releases.Shop(commit, cancellationToken), cancellationToken);
-            Save(Fixture.WebApplication, server.Home, await FixtureWebShop.Write(shop, cancellationToken));
+            await WriteApplications(await Releases.Shop(commit, cancellationToken));
         }
+    }
+
+    private async Task WriteApplications(string program)
+    {
+        await WriteShop(Fixture.Application, Hosted, shop => FixtureShop.Write(shop, cancellationToken));
+        await WriteShop(Fixture.HostedHandles, Hosted, shop => FixtureHandles.Write(shop, isHosted: true, cancellationToken));
+        await WriteShop(Fixture.WebApplication, Web, shop => FixtureWebShop.Write(shop, cancellationToken));
+        await WriteShop(Fixture.Handles, Web, shop => FixtureHandles.Write(shop, isHosted: false, cancellationToken));
+        await WriteShop(Fixture.Indexes, Web, shop => FixtureIndexes.Write(shop, cancellationToken));
+        await using var move = new FixtureMove(program, cancellationToken);
+        await move.Write((name, content) => Save(name, move.Shop.Server.Home, content));
+
+        ShopInstance Hosted(Server server) => new(server, program, cancellationToken);
+
+        ShopInstance Web(Server server) => FixtureWebShop.AsShop(server, program, cancellationToken);
+    }
+
+    private async Task WriteShop(string name, Func<Server, ShopInstance> asShop, Func<ShopInstance, Task<string[]>> write)
+    {
+        await using var server = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
+        Save(name, server.Home, await write(asShop(server)));
     }
 
     private async Task WriteStopped(string name)

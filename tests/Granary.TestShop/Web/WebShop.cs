@@ -33,6 +33,15 @@ public static class WebShop
             {
                 silo.WithoutShipments();
             }
+
+            // The text of a selector is a part of the index's keys in the fixtures.
+            if (builder.Configuration.GetValue<bool>("SHOP_INDEXES"))
+            {
+                silo.AddGranaryIndex<Customer>("email", customer => customer.Email, unique: true);
+                silo.AddGranaryIndex<Customer>("tag", customer => customer.Tags);
+            }
+
+            AddMove(silo, builder.Configuration["SHOP_MOVE"], builder.Configuration["SHOP_OLD_STORE"]);
         });
 
         await using var app = builder.Build();
@@ -46,6 +55,18 @@ public static class WebShop
     /// <summary>Leaves out the grain that needs durable subscriptions, which a release has only with a replica.</summary>
     public static ISiloBuilder WithoutShipments(this ISiloBuilder silo) =>
         silo.Configure<GrainTypeOptions>(static grains => grains.Classes.Remove(typeof(ShipmentGrain)));
+
+    private static void AddMove(ISiloBuilder silo, string? move, string? oldStore)
+    {
+        if (move == "back")
+        {
+            silo.MoveBackFromGranary(options => options.OldStore = oldStore);
+        }
+        else if (move is "in" or "rehearsal")
+        {
+            silo.MoveToGranary(options => (options.OldStore, options.IsRehearsal) = (oldStore, move == "rehearsal"));
+        }
+    }
 
     private static async Task<IResult> Respond(string action, string cart, string? item, IClusterClient orleans)
     {
@@ -68,8 +89,18 @@ public static class WebShop
                 case "dead-letters":
                     var letters = await orleans.ServiceProvider.GetRequiredService<DeadLetters>().ListAsync().ToListAsync();
                     return Results.Text(string.Join("; ", letters.Select(Describe)));
+                case "register":
+                    var fields = item!.Split(',');
+                    await orleans.GetGrain<ICustomerGrain>(cart).Register(email: fields[0], tags: fields[1..]);
+                    return Results.Ok();
+                case "find":
+                    var found = await orleans.ServiceProvider.GetRequiredService<GrainStates>().Find<Customer>(cart, item!).ToListAsync();
+                    return Results.Text(string.Join(' ', found.Select(static customer => customer.GrainId.Key)));
+                case "finish-move":
+                    await orleans.ServiceProvider.GetRequiredService<GranaryMove>().FinishAsync();
+                    return Results.Ok();
                 default:
-                    return Results.Text($"{await ShopEndpoint.Call(action, orleans.GetGrain<ICartGrain>(cart))}");
+                    return Results.Text($"{await ShopEndpoint.Call(action, cart, orleans)}");
             }
         }
         catch (Exception exception)
