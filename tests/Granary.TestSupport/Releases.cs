@@ -15,8 +15,8 @@ public static class Releases
     /// <summary>0.2.0-alpha.0.973, whose named stores have no zones, repair, CAs or rates.</summary>
     public const string BeforeVersion5 = "3d3639c";
 
-    /// <summary>0.2.0-alpha.0.1237.</summary>
-    public const string Last = "f1e34a5";
+    /// <summary>0.2.0-alpha.0.1373.</summary>
+    public const string Last = "9241692";
 
     /// <summary>Returns the server of a release. The first call builds it.</summary>
     public static Task<string> Program(string commit, CancellationToken cancellationToken)

@@ -18,7 +18,10 @@ public sealed class ReleasedMetricTests : WebTest
             published.Add($"{instrument.Meter.Name} {instrument.Name} {instrument.GetType().Name.Split('`')[0]} {instrument.Unit}");
         listener.Start();
 
-        await Start("Granary:Engine=memory");
+        // Only a move publishes its counter.
+        await using var old = await TestSupport.Server.Start(Product.Granary, Cancellation);
+        var app = await Start(silo => silo.UseGranary().MoveToGranary(move => move.OldStore = old.Address), "Granary:Engine=memory");
+        await Stop(app);
 
         Assert.NotEmpty(released);
         Assert.Empty(released.Except(published));
