@@ -1,5 +1,3 @@
-using Granary.Upgrade.Fixtures;
-
 namespace Granary.Application.Tests;
 
 /// <summary>Processes of a real application lose no state, reminder or event while an operator deploys, kills and scales them.</summary>
@@ -26,9 +24,6 @@ public sealed class DeploymentTests
         StallDisk,
     }
 
-    public static TheoryData<string> FixtureReleases =>
-        [.. Fixture.All.Where(static fixture => fixture.Name == Fixture.Application).Select(static fixture => fixture.Release)];
-
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -45,12 +40,12 @@ public sealed class DeploymentTests
     [InlineData(ShopDeployment.SeparateEtcd)]
     [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.Etcd, Need.Linux, Need.Mounts, Need.Strace)]
-    public Task A_seeded_sequence_of_operations_loses_nothing_with_UseGranary(ShopDeployment deployment) =>
-        RunSequence(ClusterEngine.Raft, Seeds.Next(), deployment);
+    public Task A_seeded_sequence_of_operations_loses_nothing_in_any_deployment(ShopDeployment deployment) =>
+        RunSequence(ClusterEngine.Raft, Seeds.Next(), deployment, hasFaults: deployment == ShopDeployment.Replicas);
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_single_instance_with_UseGranary_loses_nothing_in_a_kill_or_a_stop()
+    public async Task A_single_instance_loses_nothing_in_a_kill_or_a_stop()
     {
         await using var cluster = _cluster = await ShopCluster.Prepare(ClusterEngine.Raft, ShopDeployment.Alone);
         var shop = cluster.Founders[0];
@@ -68,9 +63,8 @@ public sealed class DeploymentTests
     }
 
     [Theory]
-    [InlineData(ClusterEngine.Raft, ShopDeployment.Hosted)]
-    [InlineData(ClusterEngine.Postgres, ShopDeployment.Hosted)]
     [InlineData(ClusterEngine.Raft, ShopDeployment.Replicas)]
+    [InlineData(ClusterEngine.Postgres, ShopDeployment.Replicas)]
     [InlineData(ClusterEngine.Raft, ShopDeployment.SeparateGranary)]
     [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.GitHistory)]
@@ -79,11 +73,6 @@ public sealed class DeploymentTests
         var release = await Releases.Shop(Releases.Last, Cancellation);
         await using var cluster = _cluster = await ShopCluster.Prepare(engine, deployment);
         cluster.Founders.ForEach(shop => shop.Server.Program = release);
-        foreach (var shop in cluster.Founders.Where(static shop => shop.RemoteStore is not null))
-        {
-            shop.LeaveOutShipments();
-        }
-
         await Start();
         foreach (var shop in cluster.Founders)
         {
@@ -97,14 +86,12 @@ public sealed class DeploymentTests
         }
     }
 
-    [Theory]
-    [InlineData("SHOP_DRAIN_SECONDS", 22)]
-    [InlineData("SHOP_OUTER_DRAIN_SECONDS", 8)]
+    [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task After_a_signal_to_all_a_slow_member_still_saves(string drain, int seconds)
+    public async Task After_a_signal_to_all_a_slow_member_still_saves()
     {
         await using var cluster = _cluster = await ShopCluster.Prepare(ClusterEngine.Raft);
-        cluster.Founders[0].Server.Variables[drain] = $"{seconds}";
+        cluster.Founders[0].Server.Variables["SHOP_DRAIN_SECONDS"] = "22";
         await Start();
 
         await StopAll();
@@ -130,23 +117,6 @@ public sealed class DeploymentTests
         await _ledger.Check(shop);
     }
 
-    [Theory]
-    [MemberData(nameof(FixtureReleases))]
-    public async Task The_state_reminders_and_subscriptions_of_a_release_stay_in_effect(string release)
-    {
-        var fixture = new Fixture(release, Fixture.Application);
-        await using var server = TestSupport.Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
-        fixture.ExtractTo(server.Home);
-        var shop = ShopCluster.AsShop(server);
-        await server.StartAgain(Cancellation);
-
-        Assert.Equal(fixture.ExpectedContent(), await FixtureShop.Read(shop));
-        Assert.Equal("3", await shop.Call("add", FixtureShop.ChunkedCart));
-        await shop.AwaitTick(FixtureShop.RemindedCart);
-        await shop.AwaitOrder(FixtureShop.PendingOrder);
-        Assert.Equal(1, await shop.VersionOf($"shipped/{FixtureShop.DeliveredOrder}"));
-    }
-
     private static async Task Restart(ShopInstance shop)
     {
         await ShopCluster.Stop(shop.Server);
@@ -164,19 +134,19 @@ public sealed class DeploymentTests
         Assert.InRange(errors.Count, 0, ShopLedger.Customers);
     }
 
-    private async Task RunSequence(ClusterEngine engine, int seed, ShopDeployment deployment = ShopDeployment.Hosted)
+    private async Task RunSequence(
+        ClusterEngine engine, int seed, ShopDeployment deployment = ShopDeployment.Replicas, bool hasFaults = false)
     {
         var random = new Random(seed);
         var kinds = Enum.GetValues<Step>().Where(step => step switch
         {
-            < Step.JoinDiskless => true,
-            Step.JoinDiskless => deployment != ShopDeployment.Hosted,
-            >= Step.FillDisk => deployment == ShopDeployment.Replicas,
-            _ => deployment <= ShopDeployment.Replicas && (engine == ClusterEngine.Raft || step < Step.JoinReadReplica),
+            <= Step.JoinDiskless => true,
+            >= Step.FillDisk => hasFaults,
+            _ => deployment == ShopDeployment.Replicas && (engine == ClusterEngine.Raft || step < Step.JoinReadReplica),
         });
         var steps = kinds.SelectMany(static step => Enumerable.Repeat(step, Tier.Count(quick: 1, full: 2))).ToArray();
         random.Shuffle(steps);
-        var faults = deployment == ShopDeployment.Replicas ? Enum.GetValues<ReplicaFault>() : [];
+        var faults = hasFaults ? Enum.GetValues<ReplicaFault>() : [];
         await using var cluster = _cluster = await ShopCluster.Prepare(engine, deployment, faults);
         await Start();
 
@@ -205,7 +175,7 @@ public sealed class DeploymentTests
     private async Task Start()
     {
         await _cluster.StartAll();
-        _ledger = await ShopLedger.Open(_cluster.Founders[0], hasQueues: _cluster.Deployment != ShopDeployment.Hosted);
+        _ledger = await ShopLedger.Open(_cluster.Founders[0]);
     }
 
     private async Task Deploy(ShopInstance shop)
@@ -261,7 +231,7 @@ public sealed class DeploymentTests
     private async Task JoinAndLeave(Step step, ShopInstance entry)
     {
         var joiner = _cluster.NewJoiner();
-        var shop = step is Step.JoinPlain or Step.JoinWitness ? null : _cluster.AsInstance(joiner);
+        var shop = step is Step.JoinPlain or Step.JoinWitness ? null : ShopCluster.AsInstance(joiner);
         if (step is Step.JoinReadReplica or Step.JoinWitness)
         {
             joiner.Flags.Add(step == Step.JoinWitness ? "--witness" : "--read-replica=true");

@@ -1,6 +1,4 @@
 using System.Reflection;
-using Granary.Server;
-using Granary.TestShop;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Application.Tests;
@@ -11,38 +9,11 @@ public sealed class FailedStartTests : WebTest
     private Task? _directoryLoop;
 
     [Fact]
-    public async Task The_grain_directory_of_a_server_stops()
-    {
-        await Assert.ThrowsAsync<FormatException>(
-            () => GranaryHost.StartAsync(NewServer("memory"), silo => FailAfterDirectory(silo.AddShop()), Cancellation));
-
-        await _directoryLoop!.WaitAsync(Generous, Cancellation);
-    }
-
-    [Fact]
     public async Task The_grain_directory_of_an_application_with_UseGranary_stops()
     {
         await Assert.ThrowsAsync<FormatException>(() => Start(silo => FailAfterDirectory(silo.UseGranary())));
 
         await _directoryLoop!.WaitAsync(Generous, Cancellation);
-    }
-
-    [Fact]
-    public async Task A_failure_of_the_server_cancels_a_step_that_waits_and_is_reported()
-    {
-        var flags = NewServer("memory");
-        flags["log-level"] = "fatal";
-
-        var starting = GranaryHost.StartAsync(flags, static silo => silo.AddShop().AddStartupTask(FailAndWait), Cancellation);
-
-        var failure = await Assert.ThrowsAnyAsync<Exception>(() => starting.WaitAsync(Generous, Cancellation));
-        Assert.Contains("cannot start: Fatal silo error: a test's failure", failure.Message, StringComparison.Ordinal);
-
-        static Task FailAndWait(IServiceProvider services, CancellationToken cancellationToken)
-        {
-            services.GetRequiredService<IFatalErrorHandler>().OnFatalException(context: "a test's failure");
-            return Task.Delay(Timeout.Infinite, cancellationToken);
-        }
     }
 
     private void FailAfterDirectory(ISiloBuilder silo) => silo.AddStartupTask(Fail, ServiceLifecycleStage.RuntimeServices + 1);

@@ -18,22 +18,19 @@ public sealed class OutOfMemoryTests : IAsyncDisposable
         await _server.DisposeAsync();
     }
 
-    [Theory]
-    [InlineData(ShopDeployment.Hosted)]
-    [InlineData(ShopDeployment.Alone)]
-    public async Task A_failed_allocation_of_the_application_fails_only_its_request(ShopDeployment deployment)
+    [Fact]
+    public async Task A_failed_allocation_of_the_application_fails_only_its_request()
     {
-        var shop = await StartAndExhaust(deployment, "in-application");
+        var shop = await StartAndExhaust("in-application");
 
         Assert.Equal("2", await shop.Call("add", "a"));
         Assert.Equal(0, await _server.Stop(Cancellation));
-        Assert.DoesNotContain("out of memory", _server.Log, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_store_that_may_be_damaged_is_replaced_each_time_while_the_application_keeps_running()
     {
-        var shop = await StartAndExhaust(ShopDeployment.Alone, "in-library");
+        var shop = await StartAndExhaust("in-library");
         await AwaitRestarts(1);
         Assert.Equal("2", await shop.Call("add", "a"));
 
@@ -47,12 +44,10 @@ public sealed class OutOfMemoryTests : IAsyncDisposable
             "the store restarts", () => Task.FromResult(_server.Log.Split(Restarting).Length > count), Generous, Cancellation);
     }
 
-    [Theory]
-    [InlineData(ShopDeployment.Hosted)]
-    [InlineData(ShopDeployment.Alone)]
-    public async Task If_the_heap_stays_full_the_grains_save_before_the_exit(ShopDeployment deployment)
+    [Fact]
+    public async Task If_the_heap_stays_full_the_grains_save_before_the_exit()
     {
-        var shop = await StartAndExhaust(deployment, "by-leak");
+        var shop = await StartAndExhaust("by-leak");
 
         Assert.Equal(74, await _server.Ended("its heap was exhausted", Cancellation));
         Assert.Contains("out of memory", _server.Log, StringComparison.Ordinal);
@@ -60,10 +55,9 @@ public sealed class OutOfMemoryTests : IAsyncDisposable
         Assert.Equal(1, await shop.Count("a"));
     }
 
-    private async Task<ShopInstance> StartAndExhaust(ShopDeployment deployment, string way)
+    private async Task<ShopInstance> StartAndExhaust(string way)
     {
-        var isHosted = deployment == ShopDeployment.Hosted;
-        var shop = isHosted ? ShopCluster.AsShop(_server) : FixtureWebShop.AsShop(_server, ShopCluster.Program, Cancellation);
+        var shop = FixtureWebShop.AsShop(_server, ShopCluster.Program, Cancellation);
         _server.Variables["DOTNET_GCHeapHardLimit"] = $"{512 << 20:x}";
         await _server.StartAgain(Cancellation);
         await shop.Call("add-unsaved", "a");

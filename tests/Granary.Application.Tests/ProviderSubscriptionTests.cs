@@ -1,37 +1,36 @@
 using Granary.Client;
 using Granary.Orleans;
-using Granary.Server;
-using Granary.TestShop.Web;
+using Granary.Streams;
+using Granary.Upgrade.Fixtures;
 using Microsoft.Extensions.DependencyInjection;
+using static Granary.Upgrade.Fixtures.FixtureHandles;
 
 namespace Granary.Application.Tests;
 
-/// <summary>The implicit subscriptions of Granary.Orleans in a <see cref="GranaryHost"/> follow the store of its client.</summary>
-public sealed class ProviderSubscriptionTests : EmbeddedTest
+/// <summary>A silo with only the providers of Granary.Orleans continues the subscriptions of a release.</summary>
+public sealed class ProviderSubscriptionTests : WebTest
 {
+    public static TheoryData<string, string> Fixtures => ReleasedShop.Named(Fixture.Handles);
+
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task They_need_no_other_call_and_read_the_store_of_the_client(bool isSeparate)
+    [MemberData(nameof(Fixtures))]
+    public async Task Its_implicit_and_explicit_subscriptions_receive_the_undelivered_changes(string release, string name)
     {
-        await using var separate = isSeparate ? await TestSupport.Server.Start(Product.Granary, Cancellation) : null;
-        await using var host = await GranaryHost.StartAsync(NewServer(), Configure, Cancellation);
+        await using var server = ReleasedShop.NewServer();
+        new Fixture(release, name).ExtractTo(server.Home);
+        server.Flags.Add($"--data-dir={Path.Combine(server.Home, ".granary", "default")}");
+        server.Flags.Add("--name=default");
+        await server.StartAgain(Cancellation);
 
-        await StoreOf(host).PutAsync("orders/1", "", cancellationToken: Cancellation);
-
-        await AwaitKey(host, "billed/1");
-
-        void Configure(ISiloBuilder silo)
+        var app = await Start(silo =>
         {
-            silo.WithoutShipments().AddGranaryImplicitSubscriptions();
-            if (separate is null)
-            {
-                silo.AddGranaryClient();
-            }
-            else
-            {
-                silo.Services.AddGranaryClient(client => client.Endpoints.Add(separate.Address));
-            }
-        }
+            silo.Services.AddGranaryClient(client => client.Endpoints.Add(server.Address)).AddHealthChecks();
+            silo.UseGranaryClustering().AddGranaryGrainStorageAsDefault().AddGranaryDurableSubscriptions();
+        });
+
+        await AwaitKey(app, $"billed/{PendingOrder}");
+        await AwaitKey(app, $"amended/{PendingOrder}");
+        await AwaitKey(app, $"listed/{PendingPrice}");
+        await Stop(app);
     }
 }

@@ -162,7 +162,7 @@ public sealed class SickInstanceTests
         try
         {
             await _cluster.StartAll();
-            _ledger = await ShopLedger.Open(_cluster.Founders[0], hasQueues: true);
+            _ledger = await ShopLedger.Open(_cluster.Founders[0]);
             return _cluster;
         }
         catch

@@ -1,12 +1,9 @@
 using Granary.Client;
 using Granary.Orleans;
 using Granary.Orleans.Server.Stores;
-using Granary.Server;
-using Granary.TestShop;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Member = Granary.TestSupport.Server;
 
@@ -29,29 +26,6 @@ public sealed class StartDuringOutageTests : WebTest
     protected override TimeSpan StartTimeout => Extended;
 
     private int Waits => Log.CountOf("The silo waits for its store");
-
-    [Fact]
-    public async Task A_server_waits_to_record_its_implicit_subscriptions()
-    {
-        await using var group = StartPlainMember();
-        var flags = NewServer("raft").Concat(_flags).ToDictionary();
-        flags["log-level"] = "warn";
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-        deadline.CancelAfter(StartTimeout);
-        var starting = Task.Run(() => GranaryHost.StartAsync(flags, Configure, deadline.Token), Cancellation);
-        await AwaitWaiting(starting);
-
-        await _plain.StartAgain(Cancellation);
-
-        await using var host = await starting;
-        await Ship(host.Services.GetRequiredService<IGranaryClient>(), "1");
-
-        void Configure(ISiloBuilder silo)
-        {
-            silo.AddShop().AddStartupTask(KillPlainMember, BeforeImplicitSubscriptions);
-            silo.Services.AddSingleton<ILoggerProvider>(Log);
-        }
-    }
 
     [Theory]
     [InlineData(BeforeImplicitSubscriptions)]

@@ -1,6 +1,5 @@
 using System.Net;
 using Granary.Server;
-using Granary.TestShop;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Application.Tests;
@@ -21,12 +20,7 @@ public sealed class SuccessorConnectionTests : WebTest
     [Fact]
     public async Task A_server_keeps_the_connection()
     {
-        var peer = $"http://127.0.0.1:{LoopbackPorts.Take()}";
-        var flags = NewServer("raft");
-        flags["name"] = "a";
-        flags["initial-cluster"] = $"a={peer}";
-        flags["listen-peer-urls"] = flags["initial-advertise-peer-urls"] = peer;
-        await using var host = await GranaryHost.StartAsync(flags, static silo => silo.AddShop(), Cancellation);
+        await using var host = await GranaryHost.StartAsync(NewRaftServer(), Cancellation);
 
         // A server also closes a connection that is silent for five seconds, which this one is. A slow attempt therefore proves nothing.
         // This shows only that a server has the mechanism. The test above checks the mechanism itself, in a single attempt.

@@ -1,5 +1,4 @@
 using Granary.Client;
-using Granary.Orleans;
 using Granary.Streams;
 using Orleans.Streams;
 using Orleans.Streams.Core;
@@ -15,10 +14,15 @@ internal sealed class ShipmentGrain(IGranaryClient store) : Grain, IGrainWithStr
 }
 
 /// <summary>Puts <c>billed/ID</c> for <c>orders/ID</c>, and <c>amended/ID</c> for the keys below it.</summary>
-[ImplicitGranarySubscription("orders/")]
-internal sealed class InvoiceGrain(IGranaryClient store) : Grain, IGranarySubscriber
+/// <remarks>In the fixtures, one subscription of an earlier kind has both. These two take over its checkpoint.</remarks>
+[ImplicitStreamSubscription(CommitStream.KeysUnder + "orders/")]
+[ImplicitStreamSubscription(CommitStream.PrefixesUnder + "orders/")]
+internal sealed class InvoiceGrain(IGranaryClient store) : Grain, IGrainWithStringKey, IStreamSubscriptionObserver
 {
-    public Task OnChangesAsync(GranaryChanges changes) => Task.WhenAll(changes.Events.Select(change => Record(change.Key.ToString())));
+    public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) => handleFactory.Create<Commit>().ResumeAsync(Receive);
+
+    private Task Receive(Commit commit, StreamSequenceToken? token) =>
+        Task.WhenAll(commit.Events.Select(change => Record(change.Kv.Key.ToStringUtf8())));
 
     private Task Record(string key)
     {

@@ -6,8 +6,6 @@ namespace Granary.TestSupport;
 /// <summary>A member that runs <c>Granary.TestShop</c>, and the calls that tests make to that application.</summary>
 public sealed class ShopInstance
 {
-    private const string WithoutShipments = "SHOP_WITHOUT_SHIPMENTS";
-
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Extended };
 
     private readonly string _url = $"http://127.0.0.1:{LoopbackPorts.Take()}/";
@@ -39,9 +37,6 @@ public sealed class ShopInstance
 
     public async Task<long> Count(string cart) => long.Parse(await Call("count", cart), CultureInfo.InvariantCulture);
 
-    /// <summary>For a release on a separate store, where it has only the subscription of the providers.</summary>
-    public void LeaveOutShipments() => Server.Variables[WithoutShipments] = "true";
-
     public Task Order(string id) => Put($"orders/{id}");
 
     public async Task Put(string key) =>
@@ -49,23 +44,11 @@ public sealed class ShopInstance
 
     public Task AwaitKey(string key) => AwaitPut(key, afterVersion: 0);
 
-    /// <summary>Waits until both kinds of subscription have delivered an order.</summary>
+    /// <summary>Waits until both subscribing grains have received an order.</summary>
     public async Task AwaitOrder(string id)
     {
-        await (Server.Variables.ContainsKey(WithoutShipments) ? Task.CompletedTask : AwaitKey($"shipped/{id}"));
+        await AwaitKey($"shipped/{id}");
         await AwaitKey($"billed/{id}");
-    }
-
-    /// <summary>Waits until the providers' subscription covers later orders. A release starts it in the background.</summary>
-    public Task AwaitSubscriptions(string serviceId = "granary")
-    {
-        return Eventually.Holds(
-            "the subscription starts",
-            async () => await HasKeys($"orleans/{serviceId}/subscriptions") || await HasKeys("orleans/granary/streams/implicit/invoice"),
-            Generous,
-            _cancellation);
-
-        async Task<bool> HasKeys(string folder) => (await ReadFolder(folder)).Count > 0;
     }
 
     /// <summary>Waits for the next tick of a cart's reminder.</summary>

@@ -17,11 +17,10 @@ public static class FixtureHandles
     public static async Task<string[]> Read(ShopInstance shop) => [await shop.Call("following", PriceList)];
 
     /// <summary>Starts the shop, fills it and stops it. Returns the content.</summary>
-    internal static async Task<string[]> Write(ShopInstance shop, bool isHosted, CancellationToken cancellationToken)
+    internal static async Task<string[]> Write(ShopInstance shop, CancellationToken cancellationToken)
     {
         var server = shop.Server;
         await server.StartAgain(cancellationToken);
-        await shop.AwaitSubscriptions();
         await shop.Call("follow", PriceList);
         await shop.Put(DeliveredPrice);
         await shop.AwaitKey($"listed/{DeliveredPrice}");
@@ -32,9 +31,7 @@ public static class FixtureHandles
         var content = await Read(shop);
         await server.Stop(cancellationToken);
 
-        // The plain server delivers nothing.
-        server.Program = null;
-        await (isHosted ? server.StartAgain(cancellationToken) : FixtureWebShop.StartPlain(server, cancellationToken));
+        await FixtureWebShop.StartPlain(server, cancellationToken);
         await shop.Put(PendingPrice);
         await shop.Order(PendingOrder);
         await shop.Order($"{PendingOrder}/state");

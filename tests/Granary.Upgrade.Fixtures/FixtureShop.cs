@@ -1,6 +1,9 @@
 namespace Granary.Upgrade.Fixtures;
 
-/// <summary>The data of <see cref="Fixture.Application"/>: grain state, also in chunks, reminders, and two subscriptions.</summary>
+/// <summary>
+/// The data that <see cref="Fixture.Application"/> and <see cref="Fixture.WebApplication"/> share: grain state, also in chunks, reminders,
+/// and the implicit subscriptions to orders.
+/// </summary>
 public static class FixtureShop
 {
     public const string RemindedCart = "reminded";
@@ -12,28 +15,11 @@ public static class FixtureShop
 
     public static Task<string[]> Read(ShopInstance shop) => Task.WhenAll(Carts.Select(cart => shop.Call("describe", cart)));
 
-    /// <summary>Starts the shop, fills it and stops it. Returns the content.</summary>
-    internal static async Task<string[]> Write(ShopInstance shop, CancellationToken cancellationToken)
-    {
-        await shop.Server.StartAgain(cancellationToken);
-        await Fill(shop, serviceId: "granary");
-        var content = await Read(shop);
-        await shop.Server.Stop(cancellationToken);
-
-        // The plain server delivers nothing.
-        shop.Server.Program = null;
-        await shop.Server.StartAgain(cancellationToken);
-        await shop.Order(PendingOrder);
-        await shop.Server.Stop(cancellationToken);
-        return content;
-    }
-
-    internal static async Task Fill(ShopInstance shop, string serviceId)
+    internal static async Task Fill(ShopInstance shop)
     {
         await Task.WhenAll(Carts.Select(cart => shop.Call("add", cart)));
         await shop.Call("attach", ChunkedCart);
         await shop.Call("remind", RemindedCart);
-        await shop.AwaitSubscriptions(serviceId);
         await shop.Order(DeliveredOrder);
         await shop.AwaitOrder(DeliveredOrder);
         await shop.AwaitTick(RemindedCart);

@@ -18,12 +18,11 @@ public static class FixtureWebShop
 
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>Makes the server's next start run the shop with <c>UseGranary()</c>, and with the default name and directory.</summary>
+    /// <summary>Makes the server's next start run the shop with the default name and directory.</summary>
     public static ShopInstance AsShop(Server server, string program, CancellationToken cancellationToken)
     {
         server.Flags.Add("--name=");
         server.Flags.Add("--data-dir=");
-        server.Variables["SHOP_WEB"] = "true";
         server.Variables["Orleans__Endpoints__SiloPort"] = $"{LoopbackPorts.Take()}";
         server.Variables["Orleans__Endpoints__GatewayPort"] = "0";
         return new ShopInstance(server, program, cancellationToken);
@@ -38,7 +37,7 @@ public static class FixtureWebShop
         server.Variables[Queues + "ProviderType"] = "Granary";
         server.Variables[Queues + "RetryTime"] = "00:00:02";
         await server.StartAgain(cancellationToken);
-        await FixtureShop.Fill(shop, serviceId: "default");
+        await FixtureShop.Fill(shop);
         await shop.Call("subscribe", Courier);
         await shop.Call("dispatch", $"{Courier}/nowhere");
         await shop.Call("dispatch", $"{Courier}/{DeliveredStop}");

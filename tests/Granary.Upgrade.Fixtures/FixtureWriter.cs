@@ -91,23 +91,17 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
 
     private async Task WriteApplications(string program)
     {
-        await WriteShop(Fixture.Application, Hosted, shop => FixtureShop.Write(shop, cancellationToken));
-        await WriteShop(Fixture.HostedHandles, Hosted, shop => FixtureHandles.Write(shop, isHosted: true, cancellationToken));
-        await WriteShop(Fixture.WebApplication, Web, shop => FixtureWebShop.Write(shop, cancellationToken));
-        await WriteShop(Fixture.Handles, Web, shop => FixtureHandles.Write(shop, isHosted: false, cancellationToken));
-        await WriteShop(Fixture.Indexes, Web, shop => FixtureIndexes.Write(shop, cancellationToken));
+        await WriteShop(Fixture.WebApplication, FixtureWebShop.Write);
+        await WriteShop(Fixture.Handles, FixtureHandles.Write);
+        await WriteShop(Fixture.Indexes, FixtureIndexes.Write);
         await using var move = new FixtureMove(program, cancellationToken);
         await move.Write((name, content) => Save(name, move.Shop.Server.Home, content));
 
-        ShopInstance Hosted(Server server) => new(server, program, cancellationToken);
-
-        ShopInstance Web(Server server) => FixtureWebShop.AsShop(server, program, cancellationToken);
-    }
-
-    private async Task WriteShop(string name, Func<Server, ShopInstance> asShop, Func<ShopInstance, Task<string[]>> write)
-    {
-        await using var server = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
-        Save(name, server.Home, await write(asShop(server)));
+        async Task WriteShop(string name, Func<ShopInstance, CancellationToken, Task<string[]>> write)
+        {
+            await using var server = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
+            Save(name, server.Home, await write(FixtureWebShop.AsShop(server, program, cancellationToken), cancellationToken));
+        }
     }
 
     private async Task WriteStopped(string name)

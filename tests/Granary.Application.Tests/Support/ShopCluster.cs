@@ -4,7 +4,7 @@ using Member = Granary.TestSupport.Server;
 namespace Granary.Application.Tests.Support;
 
 /// <summary>Processes of the shop and of other members, and what an operator does with them.</summary>
-internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) : IAsyncDisposable
+internal sealed class ShopCluster(MemberGroup group) : IAsyncDisposable
 {
     private readonly List<Member> _nonMembers = [];
 
@@ -14,8 +14,6 @@ internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) 
 
     public MemberGroup Group => group;
 
-    public ShopDeployment Deployment => deployment;
-
     public List<ShopInstance> Founders { get; } = [];
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -23,7 +21,7 @@ internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) 
     /// <summary>Creates the instances without starting them.</summary>
     /// <param name="faults">The faults that the test will inject. Some need proxies or disks of their own.</param>
     public static async Task<ShopCluster> Prepare(
-        ClusterEngine engine, ShopDeployment deployment = ShopDeployment.Hosted, params ReplicaFault[] faults)
+        ClusterEngine engine, ShopDeployment deployment = ShopDeployment.Replicas, params ReplicaFault[] faults)
     {
         var product = deployment == ShopDeployment.SeparateEtcd ? Product.Etcd : Product.Granary;
         var hasWires = faults.Contains(ReplicaFault.CutPeerLink);
@@ -31,7 +29,7 @@ internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) 
         MemberGroup group = engine == ClusterEngine.Raft
             ? new RaftGroup(product) { HasWires = hasWires, DiskMebibytes = diskMebibytes }
             : await PostgresGroup.Start(0, hasWires, diskMebibytes, Cancellation);
-        var cluster = new ShopCluster(group, deployment);
+        var cluster = new ShopCluster(group);
         if (deployment is ShopDeployment.SeparateEtcd or ShopDeployment.SeparateGranary)
         {
             await ((RaftGroup)group).Found(1, Cancellation);
@@ -39,18 +37,18 @@ internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) 
         }
         else if (deployment == ShopDeployment.Alone)
         {
-            cluster.Founders.Add(cluster.AsInstance(cluster.NewNonMember()));
+            cluster.Founders.Add(AsInstance(cluster.NewNonMember()));
         }
         else
         {
             var members = group is RaftGroup raft ? raft.Prepare(3) : [cluster.NewJoiner(), cluster.NewJoiner(), cluster.NewJoiner()];
-            cluster.Founders.AddRange(members.Select(member => cluster.AsInstance(member)));
+            cluster.Founders.AddRange(members.Select(static member => AsInstance(member)));
         }
 
         return cluster;
     }
 
-    public static ShopInstance AsShop(Member member, Member? remoteStore = null)
+    public static ShopInstance AsInstance(Member member, Member? remoteStore = null)
     {
         member.Variables["SHOP_STARTUP_CART"] = member.MemberName;
         member.Variables["SHOP_SHUTDOWN_SECONDS"] = "60";
@@ -66,17 +64,6 @@ internal sealed class ShopCluster(MemberGroup group, ShopDeployment deployment) 
     public Task StartAll() => Task.WhenAll(Founders.Select(static shop => shop.Server.StartAgain(Cancellation)));
 
     public Task StopAll() => Task.WhenAll(Founders.Select(static shop => Stop(shop.Server)));
-
-    public ShopInstance AsInstance(Member member, Member? remoteStore = null)
-    {
-        if (deployment != ShopDeployment.Hosted)
-        {
-            member.Variables["SHOP_WEB"] = "true";
-            member.Variables["Orleans__ServiceId"] = "granary";
-        }
-
-        return AsShop(member, remoteStore);
-    }
 
     public ShopInstance NewDiskless()
     {

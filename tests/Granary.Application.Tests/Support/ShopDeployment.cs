@@ -3,16 +3,13 @@ namespace Granary.Application.Tests.Support;
 /// <summary>How the shop's processes get their store.</summary>
 public enum ShopDeployment
 {
-    /// <summary>Three members with <c>GranaryHost</c>.</summary>
-    Hosted,
-
-    /// <summary>Three instances with <c>UseGranary()</c>, each with a replica.</summary>
+    /// <summary>Three instances, each with a replica.</summary>
     Replicas,
 
-    /// <summary>One instance with <c>UseGranary()</c>.</summary>
+    /// <summary>One instance, with the store in its process.</summary>
     Alone,
 
-    /// <summary>Three instances with <c>UseGranary()</c> and a connection string.</summary>
+    /// <summary>Three instances with a connection string.</summary>
     SeparateGranary,
 
     /// <inheritdoc cref="SeparateGranary"/>

@@ -4,7 +4,7 @@ using System.Globalization;
 namespace Granary.Application.Tests.Support;
 
 /// <summary>Makes the customers' calls, and checks that the shop still has everything that it has promised.</summary>
-internal sealed class ShopLedger(bool hasQueues)
+internal sealed class ShopLedger
 {
     public const int Customers = 6;
 
@@ -16,15 +16,14 @@ internal sealed class ShopLedger(bool hasQueues)
     private readonly List<(string Cart, string Member)> _unsaved = [];
 
     // The acknowledged items of each queue stream.
-    private readonly int[] _parcels = new int[hasQueues ? Customers : 0];
+    private readonly int[] _parcels = new int[Customers];
     private int _carts;
     private int _orders;
 
-    public static async Task<ShopLedger> Open(ShopInstance entry, bool hasQueues)
+    public static async Task<ShopLedger> Open(ShopInstance entry)
     {
         await RegisterReminders(entry);
-        await entry.AwaitSubscriptions();
-        return new ShopLedger(hasQueues);
+        return new ShopLedger();
     }
 
     public static Task RegisterReminders(ShopInstance entry) => Task.WhenAll(Reminded.Select(cart => entry.Call("remind", cart)));

@@ -41,14 +41,14 @@ public abstract class WebTest : IAsyncDisposable
     protected static ICartGrain Cart(IHost app, string key) => GrainsOf(app).GetGrain<ICartGrain>(key);
 
     /// <summary>Places an order, and waits for the grain that subscribes to its key.</summary>
-    protected static Task Ship(IHost app, string order) => Ship(StoreOf(app), order);
-
-    /// <inheritdoc cref="Ship(IHost, string)"/>
-    protected static async Task Ship(IGranaryClient store, string order)
+    protected static async Task Ship(IHost app, string order)
     {
-        await store.PutAsync($"orders/{order}", "", cancellationToken: Cancellation);
-        await Eventually.Holds("it is shipped", async () => await store.GetAsync($"shipped/{order}") is not null, Generous, Cancellation);
+        await StoreOf(app).PutAsync($"orders/{order}", "", cancellationToken: Cancellation);
+        await AwaitKey(app, $"shipped/{order}");
     }
+
+    protected static Task AwaitKey(IHost app, string key) =>
+        Eventually.Holds($"{key} exists", async () => await StoreOf(app).GetAsync(key, Cancellation) is not null, Generous, Cancellation);
 
     /// <summary>The flags of a <c>GranaryHost</c> that serves <see cref="StoreUrl"/>.</summary>
     protected Dictionary<string, string> NewServer(string engine = "embedded") => new()
@@ -59,6 +59,26 @@ public abstract class WebTest : IAsyncDisposable
         ["listen-client-urls"] = StoreUrl,
         ["advertise-client-urls"] = StoreUrl,
     };
+
+    /// <summary>The flags of such a server that is the only member of a Raft cluster.</summary>
+    protected Dictionary<string, string> NewRaftServer()
+    {
+        var peer = $"http://127.0.0.1:{LoopbackPorts.Take()}";
+        var flags = NewServer("raft");
+        flags["name"] = "a";
+        flags["initial-cluster"] = $"a={peer}";
+        flags["listen-peer-urls"] = flags["initial-advertise-peer-urls"] = peer;
+        return flags;
+    }
+
+    /// <summary>Returns the settings of each founder of a Raft cluster.</summary>
+    protected static List<string[]> NewMembers(int count)
+    {
+        var peers = Enumerable.Range(0, count).Select(static _ => $"http://127.0.0.1:{LoopbackPorts.Take()}").ToList();
+        var cluster = string.Join(',', peers.Select(static (peer, index) => $"member-{index}={peer}"));
+        string[] shared = ["Granary:Engine=raft", $"Granary:InitialCluster={cluster}", "Granary:ListenClientUrls=http://127.0.0.1:0"];
+        return [.. peers.Select((peer, index) => (string[])[.. shared, $"Granary:Name=member-{index}", $"Granary:ListenPeerUrls={peer}"])];
+    }
 
     protected Task<WebApplication> Start(params string[] settings) => Start(static silo => silo.UseGranary(), settings);
 
@@ -92,7 +112,11 @@ public abstract class WebTest : IAsyncDisposable
             throw;
         }
 
-        _apps.Add(app);
+        lock (_apps)
+        {
+            _apps.Add(app);
+        }
+
         return app;
     }
 
@@ -103,7 +127,11 @@ public abstract class WebTest : IAsyncDisposable
 
     protected async Task Stop(WebApplication app)
     {
-        _apps.Remove(app);
+        lock (_apps)
+        {
+            _apps.Remove(app);
+        }
+
         await app.StopAsync(CancellationToken.None);
         await app.DisposeAsync();
     }

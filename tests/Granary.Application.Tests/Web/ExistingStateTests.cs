@@ -1,6 +1,3 @@
-using Granary.Server;
-using Granary.TestShop.Web;
-
 namespace Granary.Application.Tests.Web;
 
 /// <summary>A change of the settings keeps the application's state, or says that it does not.</summary>
@@ -41,10 +38,8 @@ public sealed class ExistingStateTests : WebTest
     [InlineData(true)]
     public async Task A_ServiceId_without_state_is_warned_of_if_another_has_state(bool isRemote)
     {
-        await using var store = isRemote
-            ? await GranaryHost.StartAsync(NewServer("memory"), static silo => silo.WithoutShipments(), Cancellation)
-            : null;
-        var connection = $"ConnectionStrings:granary={(isRemote ? StoreUrl : "")}";
+        await using var store = isRemote ? await TestSupport.Server.Start(Product.Granary, Cancellation) : null;
+        var connection = $"ConnectionStrings:granary={store?.Address}";
         await AddOnce(connection, "Orleans:ClusterId=a", "Orleans:ServiceId=old shop");
         Assert.Equal(0, Log.CountOf("Every grain starts empty"));
 

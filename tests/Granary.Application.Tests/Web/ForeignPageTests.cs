@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json;
 using Granary.Server;
-using Granary.TestShop;
 
 namespace Granary.Application.Tests.Web;
 
@@ -57,9 +56,7 @@ public sealed class ForeignPageTests : WebTest
     [InlineData(true)]
     public async Task The_applications_command_line_is_not_served(bool usesOwnHost)
     {
-        await using var server = usesOwnHost
-            ? null
-            : await GranaryHost.StartAsync(NewServer("memory"), static silo => silo.AddShop(), Cancellation);
+        await using var server = usesOwnHost ? null : await GranaryHost.StartAsync(NewServer("memory"), Cancellation);
         await (usesOwnHost ? Start("Granary:Engine=memory") : Task.CompletedTask);
 
         var variables = await Http.GetFromJsonAsync<JsonElement>($"{StoreUrl}/debug/vars", Cancellation);

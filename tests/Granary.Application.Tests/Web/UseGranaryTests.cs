@@ -1,6 +1,5 @@
 using System.Net;
 using Granary.Client;
-using Granary.Server;
 using Granary.Streams;
 using Granary.TestShop;
 using Microsoft.Extensions.DependencyInjection;
@@ -128,13 +127,10 @@ public sealed class UseGranaryTests : WebTest
         await Stop(app);
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task The_list_of_subscriptions_has_those_of_the_providers(bool isHosted)
+    [Fact]
+    public async Task The_list_of_subscriptions_has_those_of_the_application()
     {
-        await using var host = isHosted ? await GranaryHost.StartAsync(NewServer(), static silo => silo.AddShop(), Cancellation) : null;
-        await (isHosted ? Task.CompletedTask : Start());
+        await Start();
 
         await Eventually.Holds(
             "it is listed",
@@ -155,26 +151,6 @@ public sealed class UseGranaryTests : WebTest
         var put = await StoreOf(app).PutAsync("color", "red", cancellationToken: Cancellation);
 
         Assert.Equal(put.Revision, await received.Task.WaitAsync(Generous, Cancellation));
-    }
-
-    [Fact]
-    public async Task An_application_moves_from_GranaryHost_with_its_state_reminders_and_subscriptions()
-    {
-        string before;
-        await using (var host = await GranaryHost.StartAsync(NewServer(), static silo => silo.AddShop(), Cancellation))
-        {
-            var cart = host.Services.GetRequiredService<IGrainFactory>().GetGrain<ICartGrain>("a");
-            await cart.Attach();
-            await cart.Remind();
-            before = await cart.Describe();
-        }
-
-        var refused = await Assert.ThrowsAsync<OrleansConfigurationException>(() => Start("Granary:DataDir=server"));
-        Assert.Contains("Set Orleans:ServiceId to \"granary\"", refused.Message, StringComparison.Ordinal);
-        var app = await Start("Granary:DataDir=server", "Orleans:ServiceId=granary");
-
-        Assert.Equal(before, await Cart(app, "a").Describe());
-        await Ship(app, "1");
     }
 
     [Fact]
