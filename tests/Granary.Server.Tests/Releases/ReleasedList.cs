@@ -5,7 +5,7 @@ namespace Granary.Server.Tests.Releases;
 /// <summary>Reads the lists of released names in this folder.</summary>
 internal static class ReleasedList
 {
-    private static readonly string Folder = Path.Combine(Repository.Root, "tests", "Granary.Server.Tests", "Releases");
+    public static readonly string Folder = Path.Combine(Repository.Root, "tests", "Granary.Server.Tests", "Releases");
 
     /// <summary>Returns the lines of a list, without comments and blank lines.</summary>
     public static string[] Lines(string file)

@@ -1,4 +1,4 @@
-# The chart values of every release, with their defaults. Add values at a release; never change or remove one.
+# The chart values of every release, with their defaults. Add values at a release. CONTRIBUTING.md says how to remove one.
 
 image:
   repository: ""
