@@ -16,7 +16,6 @@ public sealed class PostgresEngine : IClusterEngine, IReplicaSource
     private readonly ClusterTimes _times;
     private readonly ILoggerFactory _loggers;
     private readonly ILogger _logger;
-    private readonly TaskCompletionSource _application = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Waits until the database is reachable, and creates any missing tables.</summary>
     /// <exception cref="EngineFailedException">The database cannot be used.</exception>
@@ -43,11 +42,9 @@ public sealed class PostgresEngine : IClusterEngine, IReplicaSource
         session.Sql($"SELECT address FROM {_database.Silos} UNION SELECT silo FROM {_database.Members}")
             .Rows(static row => row.GetString(0)));
 
-    public Task WaitForApplication() => _application.Task;
-
     public void AddMembershipTable(IServiceCollection services) =>
         services.AddSingleton<IMembershipTable>(
-            provider => ActivatorUtilities.CreateInstance<PostgresMembershipTable>(provider, _database, _options, _application));
+            provider => ActivatorUtilities.CreateInstance<PostgresMembershipTable>(provider, _database, _options));
 
     public ILogEngine Attach(Replica replica, Follower follower, KnownLeader known) => new PostgresLogEngine(_database, _options, _times, replica, follower, known, _loggers);
 

@@ -19,7 +19,6 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
 
     private readonly PostgresDatabase _database;
     private readonly PostgresOptions _engine;
-    private readonly TaskCompletionSource _application;
     private readonly ILocalSiloDetails _silo;
     private readonly ClusterMembershipOptions _options;
     private readonly CancellationToken _stopping;
@@ -27,13 +26,12 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
     // The call that has failed or timed out during the stop, or a later read that tests the database.
     private volatile Task _probe = Task.CompletedTask;
 
-    /// <param name="application">Completed when the table has a silo that may host an application.</param>
     public PostgresMembershipTable(
-        PostgresDatabase database, PostgresOptions engine, TaskCompletionSource application, ILocalSiloDetails silo,
-        IOptions<ClusterMembershipOptions> options, IHostApplicationLifetime lifetime)
+        PostgresDatabase database, PostgresOptions engine, ILocalSiloDetails silo, IOptions<ClusterMembershipOptions> options,
+        IHostApplicationLifetime lifetime)
     {
         (_database, _silo, _options, _stopping) = (database, silo, options.Value, lifetime.ApplicationStopping);
-        (_engine, _application) = (engine, application);
+        _engine = engine;
 
         // Orleans retries each status update of a stopping silo for as long as it would retry a join, and ignores the host's shutdown timeout.
         _stopping.Register(() => _options.MaxJoinAttemptTime = RetryTimeWhileStopping);
@@ -181,7 +179,7 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
         return new MembershipTableData(rows, version);
     }
 
-    private string Encode(MembershipEntry entry) => JsonSerializer.Serialize(new Row(
+    private static string Encode(MembershipEntry entry) => JsonSerializer.Serialize(new Row(
         entry.SiloAddress.ToParsableString(),
         entry.Status,
         entry.HostName,
@@ -190,17 +188,12 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
         entry.ProxyPort,
         entry.StartTime,
         entry.SuspectTimes?.Select(static suspect => new Suspicion(suspect.Item1.ToParsableString(), suspect.Item2)).ToList() ?? [],
-        HostsOnlyStore: !_engine.FailsOverGrains,
+        HostsOnlyStore: true,
         entry.UpdateZone), RowJson.Default.Row);
 
-    private MembershipEntry Decode(string text)
+    private static MembershipEntry Decode(string text)
     {
         var row = JsonSerializer.Deserialize(text, RowJson.Default.Row)!;
-        if (row is { HostsOnlyStore: false, Status: not SiloStatus.Dead })
-        {
-            _application.TrySetResult();
-        }
-
         return new MembershipEntry
         {
             SiloAddress = SiloAddress.FromParsableString(row.Address),
@@ -215,6 +208,7 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
         };
     }
 
+    // Members of 0.2.0-alpha.0.1373 and earlier start a stream's pulling agent unless every row has HostsOnlyStore.
     private sealed record Row(
         string Address, SiloStatus Status, string? HostName, string? SiloName, string? RoleName, int ProxyPort, DateTime StartTime,
         List<Suspicion> Suspicions, bool HostsOnlyStore, int UpdateZone);

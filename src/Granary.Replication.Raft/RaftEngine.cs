@@ -119,17 +119,6 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         return [.. state.Silos.Select(static silo => silo.Address), .. state.Members.Select(static row => row.Silo)];
     }
 
-    public async Task WaitForApplication()
-    {
-        var view = _member.View;
-        for (var changed = view.NextChange; view.Known.Members.All(HostsOnlyStore); changed = view.NextChange)
-        {
-            await changed;
-        }
-
-        static bool HostsOnlyStore(MemberRow row) => row.HostsOnlyStore || row.IsWitness || !row.HasStarted();
-    }
-
     public void AddMembershipTable(IServiceCollection services)
     {
         services.AddSingleton<IMembershipTable>(provider =>

@@ -7,7 +7,6 @@ using OrleansCodeGen.Granary.Streams;
 
 // Programs that were compiled against a release expect these types in this assembly.
 [assembly: TypeForwardedTo(typeof(Commit))]
-[assembly: TypeForwardedTo(typeof(CommitRange))]
 [assembly: TypeForwardedTo(typeof(CommitStream))]
 [assembly: TypeForwardedTo(typeof(DurableSubscriptionOptions))]
 [assembly: TypeForwardedTo(typeof(FailedCommit))]
@@ -18,7 +17,6 @@ using OrleansCodeGen.Granary.Streams;
 
 // The serializers that Orleans has generated in those programs refer to these.
 [assembly: TypeForwardedTo(typeof(Codec_Commit))]
-[assembly: TypeForwardedTo(typeof(Codec_CommitRange))]
 [assembly: TypeForwardedTo(typeof(Codec_RevisionCompactedException))]
 [assembly: TypeForwardedTo(typeof(Codec_RevisionToken))]
 [assembly: TypeForwardedTo(typeof(Copier_RevisionCompactedException))]

@@ -42,7 +42,7 @@ public sealed class ClientAssemblyTests : SiloTest
     {
         await Start();
         var serializer = Services.GetRequiredService<Serializer>();
-        var commit = new Commit(2, [], null, new List<CommitRange> { new(Bytes("a"), Bytes("b")) });
+        var commit = new Commit(2, [], null);
         var batch = new StreamBatch(new ItemPosition(2), [new StreamItem(2, new ItemPosition(3), commit)]);
         foreach (var message in States().Concat([batch, batch.Items, new RevisionCompactedException(1, 2)]))
         {

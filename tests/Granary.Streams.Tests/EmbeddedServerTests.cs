@@ -71,8 +71,6 @@ public sealed class EmbeddedServerTests
         var subscriber = cluster.GetGrain<IScriptedGrain>("g");
         await subscriber.Run();
 
-        var ofSilo = CommitStream.Of(host.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress);
-        await cluster.GetStreamProvider(CommitStream.ProviderName).GetStream<Commit>(ofSilo).SubscribeAsync(new Recorder());
         var storage = host.Services.GetRequiredKeyedService<IGrainStorage>("PubSubStore");
         await storage.WriteStateAsync("s", GrainId.Create("scripted", "other"), new GrainState<string>(""));
         await storage.WriteStateAsync("s", subscriber.GetGrainId(), new GrainState<string>(""));

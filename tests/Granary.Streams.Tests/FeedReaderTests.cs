@@ -22,6 +22,20 @@ public sealed class FeedReaderTests : ICommitFilter, IDisposable
     }
 
     [Fact]
+    public void A_large_commit_in_history_is_unlisted_and_its_neighbors_are_complete()
+    {
+        using var store = new TestStore(replicas: 1);
+        store.Put("before");
+        store.Put(SiloTest.Keys("a/", 4097));
+        store.Put(SiloTest.Keys("b/", 4096));
+        store.Put("after");
+        var commits = HistoryCommits.Read(store.Replicas[0], 1)!.Concat(HistoryCommits.Read(store.Replicas[0], 4)!);
+        Assert.Equal(
+            [(2L, 1, true), (3L, 0, false), (4L, 4096, true)],
+            commits.Select(static commit => (commit.Revision, commit.Events.Count, commit.Unlisted is null)));
+    }
+
+    [Fact]
     public async Task Dropped_commits_are_reported_without_a_further_write()
     {
         _store.Put(new byte[100_000], "a");

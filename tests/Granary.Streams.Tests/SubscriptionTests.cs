@@ -193,17 +193,11 @@ public abstract class SubscriptionTests(Product? separate) : SiloTest(separate)
         }
 
         [Fact]
-        public async Task Without_the_opt_in_only_clients_subscribe_and_nothing_is_stored_or_left_open()
+        public async Task A_client_of_a_plain_server_leaves_nothing_stored_or_open()
         {
             IsPlain = true;
             await Start();
-            var grain = Cluster.Client.GetGrain<IAuditGrain>("a");
-            var denied = await Assert.ThrowsAsync<InvalidOperationException>(() => grain.FollowKey("k"));
-            Assert.Contains("AddGranaryDurableSubscriptions", denied.Message, StringComparison.Ordinal);
-            Assert.Equal([0], CursorCounts);
-
-            var hosted = Cluster.Silos[0].ServiceProvider.GetRequiredService<IClusterClient>();
-            var provider = hosted.GetStreamProvider(CommitStream.ProviderName);
+            var provider = Cluster.Client.GetStreamProvider(CommitStream.ProviderName);
             var recorder = new Recorder();
             var handle = await Stream(provider).SubscribeAsync(recorder);
             Store.Put("a/1");

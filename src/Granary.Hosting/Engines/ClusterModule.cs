@@ -9,7 +9,6 @@ using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Replication.Transitions;
 using Granary.Settings;
-using Granary.Streams.SiloStream;
 using Orleans.Configuration;
 
 namespace Granary.Hosting.Engines;
@@ -37,7 +36,6 @@ internal abstract class ClusterModule(ServerContext server, PeerNetwork network)
         services.AddSingleton<PeerMetrics>().AddSingleton<PeerTraffic>();
         services.AddSingleton<IMembers, ClusterMembers>();
         services.AddSingleton(provider => CreateSiloMiddleware(provider.GetRequiredService<PeerTraffic>()));
-        services.AddSingleton(new GrainDemand(_engine.WaitForApplication()));
     }
 
     public override async Task AddSiloMembership(IServiceCollection services, CancellationToken cancellationToken)

@@ -1,18 +1,13 @@
 using Granary.Api.Membership;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
-using Granary.Streams.SiloStream;
 
 namespace Granary.Hosting.Engines;
 
 /// <summary>What the engines without other members share.</summary>
 internal abstract class SingleServerModule(ServerContext server, PeerNetwork network) : EngineModule(server, network)
 {
-    public override void AddStoreServices(IServiceCollection services)
-    {
-        services.AddSingleton<IMembers, StandaloneMember>();
-        services.AddSingleton(new GrainDemand(Task.CompletedTask, IsUnlikely: !Server.FailsOverGrains));
-    }
+    public override void AddStoreServices(IServiceCollection services) => services.AddSingleton<IMembers, StandaloneMember>();
 
     public override Task AddSiloMembership(IServiceCollection services, CancellationToken cancellationToken)
     {

@@ -23,7 +23,7 @@ internal static class StoreComposition
         var options = server.Options;
         services.AddSingleton(options).AddSingleton(storage.TemporarySpace);
         services.AddGranaryStore(GrainSettings.Of(options), storage.Replica, storage.Log, storage.Leadership);
-        services.AddSingleton<WatchSubscriber>().AddSingleton<WatchStreamMetrics>();
+        services.AddSingleton<WatchSubscriber>();
         engine.AddStoreServices(services);
         services.AddGranaryApi(ApiSettings.Of(options));
         services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();

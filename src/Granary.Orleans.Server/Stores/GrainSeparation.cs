@@ -6,8 +6,6 @@ using Granary.WebConsole.GrainDashboard;
 using Orleans.Configuration;
 using Orleans.Dashboard;
 using Orleans.Serialization.Configuration;
-using Orleans.Storage;
-using Orleans.Streams;
 
 namespace Granary.Orleans.Server.Stores;
 
@@ -19,10 +17,7 @@ internal static class GrainSeparation
 
     // The further ones that a plain member has grains from.
     private static readonly HashSet<Assembly> Libraries =
-    [
-        typeof(Silo).Assembly, typeof(IStreamProvider).Assembly, typeof(MemoryGrainStorage).Assembly, typeof(DashboardOptions).Assembly,
-        typeof(DurableSubscriptionOptions).Assembly,
-    ];
+        [typeof(Silo).Assembly, typeof(DashboardOptions).Assembly, typeof(DurableSubscriptionOptions).Assembly];
 
     public static void KeepApplication(ISiloBuilder silo)
     {

@@ -96,7 +96,7 @@ internal sealed partial class MemberRegistration(
         row.IsWitness = identity.IsWitness;
         row.MaxVersion = options.Host?.Version ?? (options.HoldsUpgrade ? next.HeldVersion() : ClusterVersion.Supported);
         row.Release = options.Release;
-        row.HostsOnlyStore = !options.FailsOverGrains;
+        row.HostsOnlyStore = true;
         row.IsReadReplica = options.IsReadReplica;
         row.Hosting = options.Hosting;
         next.RaiseVersion();

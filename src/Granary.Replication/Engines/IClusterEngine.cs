@@ -29,9 +29,6 @@ public interface IClusterEngine : IDisposable
     /// <inheritdoc cref="IMemberRegistry.List" path="/exception"/>
     Task<IReadOnlyList<string>> ReadSiloAddresses(CancellationToken cancellationToken);
 
-    /// <summary>Completes when any member may host an application's grains or clients, which may never happen.</summary>
-    Task WaitForApplication();
-
     /// <summary>Registers the engine's implementation of Orleans' membership table.</summary>
     void AddMembershipTable(IServiceCollection services);
 

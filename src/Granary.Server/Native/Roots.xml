@@ -13,7 +13,6 @@
     <Assembly Name="Granary.Orleans.Client" />
     <Assembly Name="Granary.Streams" />
     <Assembly Name="Granary.Streams.Client">
-      <Type Name="Granary.Streams.CommitRange" Dynamic="Required All" />
       <Type Name="Granary.Streams.Reading.ItemPosition" Dynamic="Required All" />
     </Assembly>
     <Assembly Name="Granary.Streams.Delivery" />
@@ -130,7 +129,6 @@
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.Replication.ReplicatedRecords,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.Serialization.CallerSurrogate,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Grains.Serialization.EtcdExceptionSurrogate,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Granary.Streams.Reading.ItemPosition,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Orleans.Dashboard.Model.History.GrainMethodAggregate,Orleans.Dashboard]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Cloning.ShallowCopier`1[[Orleans.Dashboard.Model.StatCounter,Orleans.Dashboard]]" Dynamic="Required All" />
@@ -173,7 +171,6 @@
       <Type Name="Orleans.Serialization.Cloning.UntypedCopierWrapper`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCodec`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCodec`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Codecs.ArrayCodec`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCodec`1[[Orleans.Dashboard.Model.History.GrainMethodAggregate,Orleans.Dashboard]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCodec`1[[Orleans.Dashboard.Model.StatCounter,Orleans.Dashboard]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCodec`1[[Orleans.Placement.Rebalancing.RebalancingStatistics,Orleans.Core]]" Dynamic="Required All" />
@@ -185,7 +182,6 @@
       <Type Name="Orleans.Serialization.Codecs.ArrayCodec`1[[System.ValueTuple`2[[Orleans.Placement.Repartitioning.Edge,Orleans.Core],[System.UInt64,System.Private.CoreLib]],System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCopier`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCopier`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Codecs.ArrayCopier`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCopier`1[[Orleans.Dashboard.Model.History.GrainMethodAggregate,Orleans.Dashboard]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCopier`1[[Orleans.Dashboard.Model.StatCounter,Orleans.Dashboard]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ArrayCopier`1[[Orleans.Placement.Rebalancing.RebalancingStatistics,Orleans.Core]]" Dynamic="Required All" />
@@ -241,7 +237,6 @@
       <Type Name="Orleans.Serialization.Codecs.HashSetCopier`1[[Orleans.Runtime.SiloAddress,Orleans.Core.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCodec`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCodec`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCodec`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCodec`1[[Orleans.Placement.Rebalancing.RebalancingStatistics,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCodec`1[[Orleans.Placement.Repartitioning.CandidateConnectedVertex,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCodec`1[[Orleans.Runtime.GrainDirectory.RingRange,Orleans.Runtime]]" Dynamic="Required All" />
@@ -249,7 +244,6 @@
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCodec`1[[System.ValueTuple`2[[Orleans.Placement.Repartitioning.Edge,Orleans.Core],[System.UInt64,System.Private.CoreLib]],System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCopier`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCopier`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCopier`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCopier`1[[Orleans.Placement.Rebalancing.RebalancingStatistics,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCopier`1[[Orleans.Placement.Repartitioning.CandidateConnectedVertex,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCopier`1[[Orleans.Runtime.GrainDirectory.RingRange,Orleans.Runtime]]" Dynamic="Required All" />
@@ -257,7 +251,6 @@
       <Type Name="Orleans.Serialization.Codecs.ImmutableArrayCopier`1[[System.ValueTuple`2[[Orleans.Placement.Repartitioning.Edge,Orleans.Core],[System.UInt64,System.Private.CoreLib]],System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Orleans.Placement.Rebalancing.RebalancingStatistics,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Orleans.Placement.Repartitioning.CandidateConnectedVertex,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Orleans.Runtime.GrainDirectory.RingRange,Orleans.Runtime]]" Dynamic="Required All" />
@@ -309,7 +302,6 @@
       <Type Name="Orleans.Serialization.Codecs.KeyValuePairCopier`2[[System.String,System.Private.CoreLib],[System.String,System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCodec`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCodec`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Codecs.ListCodec`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCodec`1[[Orleans.GrainDirectory.AddressAndTag,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCodec`1[[Orleans.Providers.MemoryMessageData,Orleans.Streaming]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCodec`1[[Orleans.Runtime.GrainCallCancellationRequest,Orleans.Runtime]]" Dynamic="Required All" />
@@ -322,7 +314,6 @@
       <Type Name="Orleans.Serialization.Codecs.ListCodec`1[[System.ValueTuple`2[[Orleans.Runtime.GrainId,Orleans.Core.Abstractions],[System.Int32,System.Private.CoreLib]],System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCopier`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCopier`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Codecs.ListCopier`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCopier`1[[Orleans.GrainDirectory.AddressAndTag,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCopier`1[[Orleans.Providers.MemoryMessageData,Orleans.Streaming]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ListCopier`1[[Orleans.Runtime.GrainCallFrequency,Orleans.Core]]" Dynamic="Required All" />
@@ -356,10 +347,8 @@
       <Type Name="Orleans.Serialization.Codecs.ReadOnlyDictionarySurrogate`2[[System.String,System.Private.CoreLib],[System.String,System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ReadOnlyListInterfaceCodec`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ReadOnlyListInterfaceCodec`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Codecs.ReadOnlyListInterfaceCodec`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ReadOnlyListInterfaceCopier`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ReadOnlyListInterfaceCopier`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.Codecs.ReadOnlyListInterfaceCopier`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ReadOnlyMemoryCodec`1[[System.Byte,System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ReadOnlyMemoryCodec`1[[System.String,System.Private.CoreLib]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.Codecs.ReadOnlyMemoryCopier`1[[System.Byte,System.Private.CoreLib]]" Dynamic="Required All" />
@@ -479,7 +468,6 @@
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Granary.Grains.Replication.ReplicatedRecords,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Granary.Grains.Serialization.CallerSurrogate,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Granary.Grains.Serialization.EtcdExceptionSurrogate,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Orleans.Concurrency.Immutable`1[[Orleans.Dashboard.Model.DashboardCounters,Orleans.Dashboard]],Orleans.Core.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Orleans.Dashboard.Model.History.GrainMethodAggregate,Orleans.Dashboard]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+CopierHolder`1[[Orleans.Dashboard.Model.StatCounter,Orleans.Dashboard]]" Dynamic="Required All" />
@@ -518,7 +506,6 @@
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Granary.Grains.Replication.MemberPhase,Granary.Grains.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Granary.Grains.Replication.ReplicatedRecords,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Grpc.Core.StatusCode,Grpc.Core.Api]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Orleans.Concurrency.Immutable`1[[Orleans.Dashboard.Model.DashboardCounters,Orleans.Dashboard]],Orleans.Core.Abstractions]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+FieldCodecHolder`1[[Orleans.Dashboard.Model.History.GrainMethodAggregate,Orleans.Dashboard]]" Dynamic="Required All" />
@@ -586,7 +573,6 @@
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+ValueSerializerHolder`1[[Orleans.Serialization.Codecs.FrozenSetSurrogate`1[[Orleans.Runtime.SiloAddress,Orleans.Core.Abstractions]],Orleans.Serialization]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+ValueSerializerHolder`1[[Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Google.Protobuf.ByteString,Google.Protobuf]],Orleans.Serialization]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+ValueSerializerHolder`1[[Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]],Orleans.Serialization]]" Dynamic="Required All" />
-      <Type Name="Orleans.Serialization.ServiceCollectionExtensions+ValueSerializerHolder`1[[Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Granary.Streams.CommitRange,Granary.Streams.Client]],Orleans.Serialization]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+ValueSerializerHolder`1[[Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Orleans.Placement.Rebalancing.RebalancingStatistics,Orleans.Core]],Orleans.Serialization]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+ValueSerializerHolder`1[[Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Orleans.Placement.Repartitioning.CandidateConnectedVertex,Orleans.Core]],Orleans.Serialization]]" Dynamic="Required All" />
       <Type Name="Orleans.Serialization.ServiceCollectionExtensions+ValueSerializerHolder`1[[Orleans.Serialization.Codecs.ImmutableArraySurrogate`1[[Orleans.Runtime.GrainDirectory.RingRange,Orleans.Runtime]],Orleans.Serialization]]" Dynamic="Required All" />
@@ -619,7 +605,6 @@
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Codec_FrozenSetSurrogate`1[[Orleans.Runtime.SiloAddress,Orleans.Core.Abstractions]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Codec_ImmutableArraySurrogate`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Codec_ImmutableArraySurrogate`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Codec_ImmutableArraySurrogate`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Codec_ImmutableArraySurrogate`1[[Orleans.Placement.Rebalancing.RebalancingStatistics,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Codec_ImmutableArraySurrogate`1[[Orleans.Placement.Repartitioning.CandidateConnectedVertex,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Codec_ImmutableArraySurrogate`1[[Orleans.Runtime.GrainDirectory.RingRange,Orleans.Runtime]]" Dynamic="Required All" />
@@ -650,7 +635,6 @@
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Copier_FrozenSetSurrogate`1[[Orleans.Runtime.SiloAddress,Orleans.Core.Abstractions]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Copier_ImmutableArraySurrogate`1[[Google.Protobuf.ByteString,Google.Protobuf]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Copier_ImmutableArraySurrogate`1[[Granary.Grains.Leases.LeaseRemaining,Granary.Grains.Abstractions]]" Dynamic="Required All" />
-      <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Copier_ImmutableArraySurrogate`1[[Granary.Streams.CommitRange,Granary.Streams.Client]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Copier_ImmutableArraySurrogate`1[[Orleans.Placement.Rebalancing.RebalancingStatistics,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Copier_ImmutableArraySurrogate`1[[Orleans.Placement.Repartitioning.CandidateConnectedVertex,Orleans.Core]]" Dynamic="Required All" />
       <Type Name="OrleansCodeGen.Orleans.Serialization.Codecs.Copier_ImmutableArraySurrogate`1[[Orleans.Runtime.GrainDirectory.RingRange,Orleans.Runtime]]" Dynamic="Required All" />

@@ -23,13 +23,7 @@ public static class CommitStream
     /// </summary>
     public const string PrefixesUnder = "granary-prefixes-under:";
 
-    /// <summary>Another name of the provider <see cref="ProviderName"/> on a silo.</summary>
-    public const string WatchProviderName = "granary-watches";
-
-    /// <summary>The namespace of the watch streams.</summary>
-    public const string WatchNamespace = "granary-watches";
-
-    private const string Namespace = "commits";
+    internal const string WatchNamespace = "granary-watches";
 
     private static ReadOnlySpan<byte> KeyNamespace => "granary-key"u8;
 
@@ -52,20 +46,8 @@ public static class CommitStream
         // Only Orleans' overload for strings accepts an empty key.
         prefix.IsEmpty ? StreamId.Create(Encoding.UTF8.GetString(PrefixNamespace), "") : StreamId.Create(PrefixNamespace, prefix);
 
-    /// <summary>
-    /// Returns the ID of the stream of all commits at one silo. It is superseded by <see cref="OfPrefix(string)"/>: its subscriptions can
-    /// be lost when any silo fails, and it can skip commits. A sequence token from one stream is valid on every other.
-    /// </summary>
-    /// <remarks>
-    /// It skips commits after a minute of failed deliveries, and a large commit arrives without its events. Its subscriptions are kept in
-    /// memory, in the grain storage named <c>granary</c>, and not in the application's <c>PubSubStore</c>.
-    /// </remarks>
-    public static StreamId Of(SiloAddress silo) => StreamId.Create(Namespace, silo.ToParsableString());
-
     /// <summary>Returns the ID of a silo's watch stream, to which only its watch hub can subscribe.</summary>
-    public static StreamId WatchesOf(SiloAddress silo) => StreamId.Create(WatchNamespace, silo.ToParsableString());
-
-    internal static bool IsOfSilo(StreamId stream) => stream.GetNamespace() == Namespace;
+    internal static StreamId WatchesOf(SiloAddress silo) => StreamId.Create(WatchNamespace, silo.ToParsableString());
 
     /// <summary>Names the stream of a key or a prefix for people.</summary>
     internal static string Describe(StreamId stream) =>

@@ -1,3 +1,4 @@
+using Granary.Mvcc.Keys;
 using Granary.Storage.Replicas.Feed;
 using Granary.Storage.Replicas.Versions;
 
@@ -211,7 +212,7 @@ internal abstract class FanOut(long position, PassLimits limits)
         }
     }
 
-    private void SendToHistory(IReadOnlyList<CommitRange> ranges, long lastMissed)
+    private void SendToHistory(IReadOnlyList<KeyRange> ranges, long lastMissed)
     {
         foreach (var cursor in _live.Overlapping(ranges))
         {

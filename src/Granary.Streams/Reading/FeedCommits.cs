@@ -12,16 +12,13 @@ internal static class FeedCommits
     /// <summary>The size of a batch, which bounds a subscriber's turn.</summary>
     public const int MaxPerRead = 128;
 
-    // An array, for which the native server has a codec.
-    private static readonly CommitRange[] Everything = [new(KeyRange.All.Start, KeyRange.All.End)];
-
-    public static IReadOnlyList<CommitRange> AllKeys => Everything;
+    public static IReadOnlyList<KeyRange> AllKeys { get; } = [KeyRange.All];
 
     /// <summary>Reads commits from a revision on. Returns null if the feed has dropped that revision.</summary>
-    public static Commit[]? Read(CommitFeed feed, long from, int max = MaxPerRead) => feed.Read(from, max)?.Select(ToCommit).ToArray();
+    public static Commit[]? Read(CommitFeed feed, long from) => feed.Read(from, MaxPerRead)?.Select(ToCommit).ToArray();
 
     /// <summary>Returns a commit whose events are only in history, and which may have changed any key.</summary>
-    public static Commit Unlisted(long revision) => new(revision, [], TraceParent: null, AllKeys);
+    public static Commit Unlisted(long revision) => new(revision, [], TraceParent: null) { Unlisted = AllKeys };
 
     /// <summary>Returns a revision's trace context. It is not stored, so only a commit that is still in the feed has one.</summary>
     public static string? FindTraceParent(CommitFeed feed, long revision) =>
@@ -32,7 +29,7 @@ internal static class FeedCommits
         var trace = TraceParent(applied.Span);
         if (!applied.HasEvents)
         {
-            return new Commit(applied.Revision, [], trace, ChangedRanges(applied));
+            return new Commit(applied.Revision, [], trace) { Unlisted = ChangedRanges(applied) };
         }
 
         var events = new Event[applied.Effects.Count];
@@ -44,18 +41,8 @@ internal static class FeedCommits
         return new Commit(applied.Revision, events, trace);
     }
 
-    private static CommitRange[] ChangedRanges(AppliedCommit applied)
-    {
-        var ranges = new CommitRange[applied.Effects.Count];
-        for (var i = 0; i < ranges.Length; i++)
-        {
-            var effect = applied.Effects[i];
-            var keys = effect.Bulk?.Within ?? new KeyRange(effect.KeyValue.Key, ByteString.Empty);
-            ranges[i] = new CommitRange(keys.Start, keys.End);
-        }
-
-        return ranges;
-    }
+    private static KeyRange[] ChangedRanges(AppliedCommit applied) =>
+        [.. applied.Effects.Select(static effect => effect.Bulk?.Within ?? new KeyRange(effect.KeyValue.Key, ByteString.Empty))];
 
     private static string? TraceParent(ActivityContext span)
     {

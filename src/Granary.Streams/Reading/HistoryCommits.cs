@@ -7,12 +7,12 @@ namespace Granary.Streams.Reading;
 internal static class HistoryCommits
 {
     // A commit in history that exceeds a limit by itself is unlisted.
-    private static readonly PassLimits Limits = new(Cursors: 1, Changes: 4096, Bytes: 8 << 20);
+    private static readonly PassLimits Limits = new(Cursors: 1, Changes: 4096, Bytes: 8 << 20, FeedCommits.MaxPerRead);
 
     /// <summary>Reads commits from a revision on. Returns null if that revision is compacted.</summary>
-    public static Commit[]? Read(Replica replica, long from, int max = FeedCommits.MaxPerRead)
+    public static Commit[]? Read(Replica replica, long from)
     {
-        using var pass = new CatchUpPass(Limits with { Revisions = max });
+        using var pass = new CatchUpPass(Limits);
         pass.TryAdd(new Cursor(KeyRange.All, new EventSelection { HasPrevKv = true, MaySplitRevision = true }, from));
         pass.Run(replica);
         var part = pass.Members[0].Part;

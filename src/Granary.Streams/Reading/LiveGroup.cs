@@ -85,12 +85,11 @@ internal sealed class LiveGroup
     }
 
     /// <summary>Returns the cursors whose keys overlap any of the ranges.</summary>
-    public List<Cursor> Overlapping(IReadOnlyList<CommitRange> ranges)
+    public List<Cursor> Overlapping(IReadOnlyList<KeyRange> ranges)
     {
         HashSet<Entry> entries = [];
-        foreach (var range in ranges)
+        foreach (var keys in ranges)
         {
-            var keys = new KeyRange(range.Key, range.RangeEnd);
             if (keys.IsSingleKey)
             {
                 _index.FindContaining(keys.Start, _found);

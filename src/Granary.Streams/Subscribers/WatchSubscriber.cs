@@ -11,7 +11,7 @@ namespace Granary.Streams.Subscribers;
 /// Watchers end with the hub's activation, so nothing is stored. The hub is reentrant and on this silo, so each batch is a turn on its
 /// scheduler instead of a grain call. The hub is also the stream's filter: commits that match no watcher cost it no turn.
 /// </remarks>
-internal sealed class WatchSubscriber(Replica replica, WatchStreamMetrics metrics) : ISubscriber
+internal sealed class WatchSubscriber(Replica replica) : ISubscriber
 {
     private Reading? _current;
 
@@ -50,9 +50,8 @@ internal sealed class WatchSubscriber(Replica replica, WatchStreamMetrics metric
     // Only the hub has its handle, so that no other caller can end its subscription.
     public Task<IEnumerable<Guid>> List(StreamId stream) => Task.FromResult<IEnumerable<Guid>>([]);
 
-    private Task Deliver(IAsyncBatchObserver<Commit> hub, Commit[] commits)
+    private static Task Deliver(IAsyncBatchObserver<Commit> hub, Commit[] commits)
     {
-        metrics.CountBatch();
         var items = Array.ConvertAll(commits, static commit => new SequentialItem<Commit>(commit, new RevisionToken(commit.Revision)));
         return hub.OnNextAsync(items);
     }

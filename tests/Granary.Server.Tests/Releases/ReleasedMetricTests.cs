@@ -28,30 +28,25 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         await AssertExported(fixture.Server, Released);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
+    [Fact]
     [Trait(Tier.Name, Tier.Native)]
     [Needs(Need.Postgres)]
-    public async Task The_PostgreSQL_engine_exports_every_metric(bool hostsOtherGrains)
+    public async Task The_PostgreSQL_engine_exports_every_metric()
     {
         await using var database = await PostgresServer.Start(Cancellation);
 
         // The long election timeout keeps the leader lease valid on a busy machine.
         await using var server = EmbeddedServerFixture.CreateServer("--engine=postgres", $"--postgres={database.ConnectionString()}", "--election-timeout=10000");
-        server.Flags.Add($"--enable-grain-dashboard={hostsOtherGrains}");
         await server.StartAgain(Cancellation);
         await RunWorkload(server);
-        await AssertExported(server, hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream));
+        await AssertExported(server, Released);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
+    [Fact]
     [Trait(Tier.Name, Tier.Native)]
-    public async Task A_Raft_leader_with_an_alarm_exports_every_metric(bool hostsOtherGrains)
+    public async Task A_Raft_leader_with_an_alarm_exports_every_metric()
     {
-        string[] flags = ["--metrics=extensive", "--election-timeout=10000", $"--enable-grain-dashboard={hostsOtherGrains}"];
+        string[] flags = ["--metrics=extensive", "--election-timeout=10000"];
         await using var group = new RaftGroup(Product.Granary, flags);
         group.Prepare(3)[2].Flags.Add("--witness");
         await group.StartAll(Cancellation);
@@ -59,8 +54,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         await RunWorkload(leader);
         var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 1 };
         await new Maintenance.MaintenanceClient(leader.Channel).AlarmAsync(alarm, cancellationToken: Cancellation);
-        var expected = hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream);
-        await AssertExported(leader, expected.Where(IsIndependentOfRing), "raft", "witness", "alarm");
+        await AssertExported(leader, Released, "raft", "witness", "alarm");
     }
 
     [Fact]
@@ -133,13 +127,6 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         }
     }
 
-    // Orleans exports these after the stream for grains has registered, which a cluster without other grains never starts.
-    private static bool IsIndependentOfGrainStream(ReleasedMetric metric) => !GrainStreamMetric().IsMatch(metric.Name);
-
-    // Only the owner of a grain's directory entry counts these, and the other of two silos can own all of the few entries.
-    private static bool IsIndependentOfRing(ReleasedMetric metric) => metric.Name is not
-        ("orleans_directory_registrations_single_act_local_total" or "orleans_directory_lookups_local_directory_issued_total");
-
     private static async Task AssertExported(ServerProcess server, IEnumerable<ReleasedMetric> expected, params string[] conditions)
     {
         // Some measurements are recorded after the response.
@@ -186,9 +173,6 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
 
     [GeneratedRegex("""[{,](?<name>\w+)="(?:[^"\\]|\\.)*["]""")]
     private static partial Regex Label();
-
-    [GeneratedRegex("^orleans_(directory_lookups_(full|local)|directory_registrations_single_act|storage|streams_pubsub)_")]
-    private static partial Regex GrainStreamMetric();
 
     private sealed record ReleasedMetric(string When, string Name, string Type, string[] Labels)
     {
