@@ -8,7 +8,7 @@ namespace Granary.Samples.JobServer;
 
 /// <summary>
 /// Processes the job whose key maps to this grain: <c>jobs/a</c> becomes <c>done/a</c>. The implicit subscription activates the grain for
-/// every change since the server first started.
+/// every change since the application first started.
 /// </summary>
 [ImplicitStreamSubscription(CommitStream.KeysUnder + Jobs)]
 internal sealed class JobGrain(IGranaryClient client) : Grain, IGrainWithStringKey, IStreamSubscriptionObserver, IAsyncObserver<Commit>

@@ -1,4 +1,5 @@
-using Granary.Server;
-using Granary.Streams;
+using Microsoft.Extensions.Hosting;
 
-return await GranaryHost.RunAsync(args, static silo => silo.AddGranaryClient().AddGranaryDurableSubscriptions());
+var builder = Host.CreateApplicationBuilder(args);
+builder.UseOrleans(static silo => silo.UseGranary());
+await builder.Build().RunAsync();

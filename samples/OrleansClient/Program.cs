@@ -1,18 +1,16 @@
-using System.Net;
 using Granary.Client;
-using Granary.Orleans.Client;
+using Granary.Orleans;
 using Granary.Samples.JobServer;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Orleans.Configuration;
 
 var builder = Host.CreateApplicationBuilder(args);
 builder.Logging.SetMinimumLevel(LogLevel.Warning);
-builder.UseOrleansClient(client => client
-    .UseStaticClustering(IPEndPoint.Parse(builder.Configuration["gateway"] ?? "127.0.0.1:30000"))
-    .Configure<ClusterOptions>(cluster => cluster.ClusterId = builder.Configuration["cluster-id"] ?? "granary")
-    .AddGranaryClient());
+builder.Services.AddGranaryClient(builder.Configuration["granary"] ?? "http://localhost:2379");
+
+// The store lists the application's gateways.
+builder.UseOrleansClient(static client => client.UseGranaryClustering());
 using var host = builder.Build();
 await host.StartAsync();
 
@@ -24,7 +22,7 @@ var before = (await store.GetStatusAsync(stopping)).Revision;
 var id = await host.Services.GetRequiredService<IGrainFactory>().GetGrain<IJobQueueGrain>("sample").Submit(builder.Configuration["text"] ?? "hello", stopping);
 Console.WriteLine($"Submitted job {id}.");
 
-// A watch of the store, over the same connection. It starts before the job, so that it cannot miss the result.
+// A watch of the store. It starts before the job, so that it cannot miss the result.
 await foreach (var update in store.WatchAsync("done/" + id, new WatchOptions { StartRevision = before + 1 }, stopping))
 {
     Console.WriteLine($"Result: {update.Events[0].KeyValue.Value}");

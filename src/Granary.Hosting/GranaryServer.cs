@@ -6,7 +6,6 @@ using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.NamedStores;
-using Granary.Hosting.SharedSilo;
 using Granary.Hosting.Startup;
 using Granary.Hosting.Stores;
 using Granary.Platform;
@@ -26,14 +25,13 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private readonly TaskCompletionSource<string> _outOfMemory = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ServiceFailure? _serviceFailure;
     private WebApplication? _app;
-    private ApplicationLifecycle? _embedded;
     private bool _hasStarted;
     private bool _isDisposed;
 
-    private GranaryServer(ServerOptions options, Action<ISiloBuilder>? configureSilo, bool canRestart, OuterHost? outer)
+    private GranaryServer(ServerOptions options, bool canRestart, OuterHost? outer)
     {
         var diagnostics = _resources.Add(new Diagnostics(options, outer is null ? null : StoreMeters.BesideApplication(), outer?.Loggers));
-        _context = new ServerContext(options, diagnostics, configureSilo, canRestart) { Outer = outer };
+        _context = new ServerContext(options, diagnostics, canRestart) { Outer = outer };
         _network = _resources.Add(new PeerNetwork(_context));
         _store = new StoreHost(_context, _network, EngineModules.For(_context, _network));
 
@@ -41,7 +39,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         if (outer is null)
         {
             var reason = MemoryExhaustion.Reason;
-            _resources.Add(new MemoryExhaustion(() => _outOfMemory.TrySetResult(reason), hasApplication: configureSilo is not null));
+            _resources.Add(new MemoryExhaustion(() => _outOfMemory.TrySetResult(reason)));
         }
 
         _resources.DeferAsync(CloseStore);
@@ -50,16 +48,13 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     public IServiceProvider Services => _app!.Services;
 
     /// <summary>
-    /// Completes with the reason when the server can no longer write, its silo has been declared dead, a service of the application has failed,
+    /// Completes with the reason when the server can no longer write, its silo has been declared dead, a background service has failed,
     /// the process has run out of memory, or the server must be restarted.
     /// </summary>
     public Task<string> Failed { get; private set; } = null!;
 
     /// <summary>Describes the background service that has failed; null if none has.</summary>
     public string? FailedService => _serviceFailure?.Reason;
-
-    /// <summary>How long a stop may take. An embedding application can change it.</summary>
-    public TimeSpan ShutdownTimeout => Services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
 
     public bool IsOutOfMemory => _outOfMemory.Task.IsCompleted;
 
@@ -71,7 +66,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     /// <summary>Starts a server, and replaces it whenever it asks for a restart. Returns the last one.</summary>
     /// <param name="options">The server's settings.</param>
     /// <param name="cancellationToken">A token that cancels the start.</param>
-    /// <param name="configureSilo">Adds the embedding application's configuration to the silo.</param>
+    /// <param name="configureSilo">Adds the services that depend on the server's host. They follow the server's own, and replace them.</param>
     /// <param name="supervise">
     /// Waits for the end of each started server, disposes of it, and returns whether to start another. If it is null, the first server that
     /// has started is returned, and serves until it is disposed.
@@ -89,8 +84,8 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         HomeDirectory.Ensure();
         while (true)
         {
-            var server = new GranaryServer(EngineModules.ByDirectory(options), configureSilo, canRestart: supervise is not null, outer);
-            if (await server.TryStart(cancellationToken))
+            var server = new GranaryServer(EngineModules.ByDirectory(options), canRestart: supervise is not null, outer);
+            if (await server.TryStart(configureSilo, cancellationToken))
             {
                 var restarts = supervise is not null && await supervise(server);
                 if (!restarts)
@@ -110,11 +105,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private static partial void LogStopped(ILogger logger);
 
     // Returns false if the server has asked for a restart during its start. A server that has not started is disposed.
-    private async Task<bool> TryStart(CancellationToken cancellationToken)
+    private async Task<bool> TryStart(Action<ISiloBuilder>? configureSilo, CancellationToken cancellationToken)
     {
         try
         {
-            await RunPhases(cancellationToken);
+            await RunPhases(configureSilo, cancellationToken);
             return true;
         }
         catch (Exception exception)
@@ -132,7 +127,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     }
 
     // The whole start. Each phase adds what it acquires to the resources, which a failure or the stop releases in reverse.
-    private async Task RunPhases(CancellationToken cancellationToken)
+    private async Task RunPhases(Action<ISiloBuilder>? configureSilo, CancellationToken cancellationToken)
     {
         _context.Diagnostics.LogAdvisories(_context.Options.Advisories);
         await _network.Reserve(cancellationToken);
@@ -140,7 +135,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         // The two take about as long and use different parts of the machine.
         var refused = _resources.Add(CancellationTokenSource.CreateLinkedTokenSource(cancellationToken));
         var opening = Task.Run(() => _store.Open(refused.Token), cancellationToken);
-        var preparing = Task.Run(() => new ProcessDraft(_context, _network, _store), cancellationToken);
+        var preparing = Task.Run(() => ProcessComposition.CreateBuilder(_context, _network, _store), cancellationToken);
 
         // Opening may wait for a quorum, which never forms if the other members have refused the same settings.
         await ((Task)preparing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -154,7 +149,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             await opening;
         }
 
-        _app = await BuildApplication(await preparing, cancellationToken);
+        var builder = await preparing;
+        await ProcessComposition.AddOpenStore(builder.Services, _context, _store, cancellationToken);
+        builder.UseOrleans(silo => configureSilo?.Invoke(silo));
+        _app = await BuildApplication(builder);
 
         _serviceFailure = new ServiceFailure(() => Services.GetServices<IHostedService>().Concat(_store.HostedServices));
         Failed = WhenFailed(_serviceFailure);
@@ -162,13 +160,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         StartupLog.Ready(_context.Diagnostics.Logger, _context.Options, _store.Storage!, Services);
     }
 
-    private async Task<WebApplication> BuildApplication(ProcessDraft draft, CancellationToken cancellationToken)
+    private async Task<WebApplication> BuildApplication(WebApplicationBuilder builder)
     {
-        var checks = draft.Checks;
-        var app = await draft.Build(cancellationToken);
+        var app = builder.Build();
         _resources.DeferAsync(app.DisposeAsync);
-        _context.ValidateApplication = options => checks?.Validate(app.Services, options, _network);
-        _context.ValidateApplication(_context.Options);
         _store.Build(app.Services);
 
         // Building the silo takes longest, so the handlers are built concurrently with it.
@@ -177,9 +172,6 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         var router = app.Services.GetRequiredService<NamedStoreSet>().Router;
         app.Run(http => router.Serve(http, serveDefault));
         await silo;
-        _embedded = app.Services.GetService<ApplicationLifecycle>();
-        Diagnostics.LogAdvisories(
-            app.Services.GetRequiredService<ILogger<ApplicationChecks>>(), checks?.Advisories(app.Services, _context.Options) ?? []);
         app.Services.BeginInstruments();
         return app;
     }
@@ -222,10 +214,9 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private async ValueTask StopApplication(WebApplication app)
     {
         Services.GetService<QuietSiloStop>()?.Begin();
-        using var deadline = new CancellationTokenSource(ShutdownTimeout);
+        using var deadline = new CancellationTokenSource(Services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout);
         try
         {
-            await (_embedded?.BeginStop() ?? Task.CompletedTask);
             var namedStores = Services.GetRequiredService<NamedStoreSet>();
             await Task.WhenAll(Services.GetRequiredService<LongRunningCalls>().EndAll(), namedStores.CloseToClients());
             await app.StopAsync(deadline.Token);
@@ -242,7 +233,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         _context.Diagnostics.Meters.Dispose();
         var isClean = _hasStarted && _store.WriteFailure is null && !_context.Restart.IsRequested;
         await _store.DisposeAsync();
-        if (isClean && _embedded is not { MayHaveLostState: true })
+        if (isClean)
         {
             LogStopped(_context.Diagnostics.Logger);
         }

@@ -1,7 +1,9 @@
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Logging;
+using Granary.Hosting.Memory;
 using Granary.Hosting.Witnesses;
 using Granary.Settings;
+using Microsoft.Extensions.Hosting.Systemd;
 
 namespace Granary.Hosting;
 
@@ -21,25 +23,29 @@ internal static class ServerProcess
     /// <summary>Runs until the process is asked to stop. A server that asks for a restart is replaced within the process.</summary>
     /// <exception cref="SettingsException">The server cannot start.</exception>
     /// <exception cref="ServerFailedException">The server cannot write or is out of memory, or its silo or a service failed.</exception>
-    public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
+    public static async Task Run(ServerOptions options, CancellationToken cancellationToken)
     {
-        var hasApplication = configureSilo is not null;
-        using var outOfMemory = new OutOfMemoryExit(options.LogFormat, hasApplication) { ExitTimeout = ExitTimeout };
+        using var outOfMemory = new OutOfMemoryExit(options.LogFormat);
         if (options.Raft.IsWitness)
         {
             await Witness.Run(options, cancellationToken);
             return;
         }
 
-        await GranaryServer.Start(options, cancellationToken, configureSilo, Supervise);
+        await GranaryServer.Start(options, cancellationToken, AddProgramServices, Supervise);
 
         async Task<bool> Supervise(GranaryServer server)
         {
-            outOfMemory.ExitTimeout = ExitTimeoutFor(server.ShutdownTimeout);
             var needsRestart = await ServeUntilStop(server, options, cancellationToken);
             return needsRestart && !cancellationToken.IsCancellationRequested;
         }
     }
+
+    // A program that embeds the server decides about these itself: systemd's notifications, and forced garbage collections.
+    private static void AddProgramServices(ISiloBuilder silo) => silo.Services
+        .AddSystemd().AddSingleton<ISystemdNotifier, RestartingNotifier>()
+        .AddSingleton<IServerHeap, ServerHeap>().AddHostedService<MemoryReturn>()
+        .AddSingleton(new OwnCommandLine());
 
     // Disposes of the server, and returns whether it has asked for a restart.
     private static async Task<bool> ServeUntilStop(GranaryServer started, ServerOptions options, CancellationToken cancellationToken)
@@ -88,7 +94,7 @@ internal static class ServerProcess
                 new StandardError(options.LogFormat).Fail(cause);
                 Environment.Exit(ServerFailedException.ExitCode);
             });
-            watchdog.CancelAfter(ExitTimeoutFor(server.ShutdownTimeout));
+            watchdog.CancelAfter(ExitTimeout);
         }
     }
 }

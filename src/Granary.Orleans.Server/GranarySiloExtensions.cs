@@ -1,5 +1,6 @@
 using Granary.Client;
 using Granary.Hosting.Membership;
+using Granary.Hosting.Startup;
 using Granary.Orleans;
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Server.KeyStreams;
@@ -33,12 +34,6 @@ public static class GranarySiloExtensions
     {
         ArgumentNullException.ThrowIfNull(silo);
         var services = silo.Services;
-        if (services.Has<Granary.Settings.ServerOptions>())
-        {
-            throw new InvalidOperationException(
-                "UseGranary() starts a store of its own, and cannot be used within GranaryHost. Call it in builder.UseOrleans(...).");
-        }
-
         if (services.Has<Deployment>())
         {
             return silo;

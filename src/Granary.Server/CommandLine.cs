@@ -18,15 +18,12 @@ internal static class CommandLine
     private const string VersionFlag = "--version";
 
     /// <param name="args">The program's arguments.</param>
-    /// <param name="configureSilo">Adds an embedding application's grains and services to the silo.</param>
     /// <param name="cancellationToken">A token that stops the command, as a signal does.</param>
     /// <returns>The exit code.</returns>
-    public static async Task<int> Run(
-        string[] args, Action<ISiloBuilder>? configureSilo = null, CancellationToken cancellationToken = default)
+    public static async Task<int> Run(string[] args, CancellationToken cancellationToken = default)
     {
         args = args is ["help", .. var topic] ? [.. topic, "--help"] : args;
-        var exitTimeout = ServerProcess.ExitTimeout;
-        var parsed = Parse(args, configureSilo is null ? null : ConfigureApplication);
+        var parsed = Parse(args);
         Command[] commands = [parsed.RootCommandResult.Command, parsed.CommandResult.Command];
         var switches = commands.SelectMany(static command => command.Options).OfType<Option<bool>>();
         if (switches.Any(option => option.Name == VersionFlag && parsed.GetValue(option)))
@@ -47,25 +44,19 @@ internal static class CommandLine
         HomeDirectory.Ensure();
 
         // The library would handle signals only after the command's first await.
-        using var termination = new Termination(() => exitTimeout);
+        using var termination = new Termination(ServerProcess.ExitTimeout);
         using var stopping = CancellationTokenSource.CreateLinkedTokenSource(termination.Requested, cancellationToken);
         return await parsed.InvokeAsync(
             new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, stopping.Token);
-
-        void ConfigureApplication(ISiloBuilder silo)
-        {
-            configureSilo(silo);
-            silo.Services.PostConfigure<HostOptions>(host => exitTimeout = ServerProcess.ExitTimeoutFor(host.ShutdownTimeout));
-        }
     }
 
     /// <summary>Parses the arguments without running the command.</summary>
-    public static ParseResult Parse(string[] args, Action<ISiloBuilder>? configureSilo = null)
+    public static ParseResult Parse(string[] args)
     {
         var root = new RootCommand();
         var serve = new Command(ServeCommand.Name);
-        ServeCommand.AddTo(root, configureSilo);
-        ServeCommand.AddTo(serve, configureSilo);
+        ServeCommand.AddTo(root);
+        ServeCommand.AddTo(serve);
 
         var version = new Command("version", "Print the version of Granary, and the etcd version that it reports to clients.");
         version.SetAction(static _ => PrintVersion());

@@ -11,13 +11,13 @@ internal sealed class Termination : IDisposable
 {
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _requested = new();
-    private readonly Func<TimeSpan> _timeout;
+    private readonly TimeSpan _timeout;
     private readonly List<PosixSignalRegistration> _signals;
     private Timer? _deadline;
     private bool _isOver;
 
-    /// <param name="timeout">Returns how long finishing may take. It is called at the signal.</param>
-    public Termination(Func<TimeSpan> timeout)
+    /// <param name="timeout">How long finishing may take.</param>
+    public Termination(TimeSpan timeout)
     {
         _timeout = timeout;
         _signals = [.. SystemProcess.StopSignals.Select(signal => PosixSignalRegistration.Create(signal, Request))];
@@ -49,7 +49,7 @@ internal sealed class Termination : IDisposable
         {
             if (!_isOver)
             {
-                _deadline = new Timer(_ => Environment.Exit(exitCode), null, _timeout(), Timeout.InfiniteTimeSpan);
+                _deadline = new Timer(_ => Environment.Exit(exitCode), null, _timeout, Timeout.InfiniteTimeSpan);
                 _requested.Cancel();
             }
         }

@@ -36,9 +36,6 @@ public sealed class GranaryTestServer : IAsyncDisposable
     /// <summary>A gRPC client of this server, without credentials. The server disposes of it.</summary>
     public IGranaryClient Client { get; }
 
-    /// <summary>The services of the server's silo, such as <c>IGrainFactory</c>.</summary>
-    public IServiceProvider Services => _host.Services;
-
     /// <summary>Starts a server with an empty store. Any number of servers can run in one process.</summary>
     /// <param name="options">The options, or null for the defaults.</param>
     /// <param name="cancellationToken">A token that cancels the startup.</param>
@@ -58,7 +55,7 @@ public sealed class GranaryTestServer : IAsyncDisposable
         var time = options.TimeProvider is { } simulated ? new SimulatedTime(simulated) : null;
 
         // On the thread pool, so that the server's tasks do not inherit the test framework's synchronization context.
-        var host = await Task.Run(() => GranaryHost.StartAsync(settings, ConfigureSilo, cancellationToken), cancellationToken).ConfigureAwait(false);
+        var host = await Task.Run(() => GranaryHost.Start(settings, AddClock, cancellationToken), cancellationToken).ConfigureAwait(false);
         try
         {
             return new GranaryTestServer(host, time);
@@ -69,14 +66,12 @@ public sealed class GranaryTestServer : IAsyncDisposable
             throw;
         }
 
-        void ConfigureSilo(ISiloBuilder silo)
+        void AddClock(ISiloBuilder silo)
         {
             if (time is not null)
             {
                 silo.Services.AddSingleton(new LeaseClock(time, IsSimulated: true));
             }
-
-            options.ConfigureSilo?.Invoke(silo);
         }
     }
 
@@ -87,8 +82,8 @@ public sealed class GranaryTestServer : IAsyncDisposable
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     public async Task WaitForExpiredLeasesAsync(CancellationToken cancellationToken = default)
     {
-        var leases = Services.GetRequiredService<LeaseService>();
-        var deadlines = Services.GetRequiredService<RequestDeadlines>();
+        var leases = _host.Services.GetRequiredService<LeaseService>();
+        var deadlines = _host.Services.GetRequiredService<RequestDeadlines>();
         while (true)
         {
             var all = await deadlines.Run(deadline => leases.Remaining(Caller.Server, deadline), cancellationToken).ConfigureAwait(false);

@@ -11,7 +11,4 @@ public sealed class GranaryTestServerOptions
 
     /// <summary>Flags of the <c>granary</c> command by name, such as <c>["max-txn-ops"] = "512"</c>. They replace the test server's defaults.</summary>
     public IDictionary<string, string> Settings { get; } = new Dictionary<string, string>();
-
-    /// <summary>Adds your grains and services to the server's silo.</summary>
-    public Action<ISiloBuilder>? ConfigureSilo { get; set; }
 }

@@ -3,9 +3,9 @@ using Granary.Benchmarks;
 using Granary.Benchmarks.Applications;
 using Granary.Benchmarks.Streams;
 
-if (args is ["serve", ..])
+if (args is ["serve", .. var flags])
 {
-    return await EmbeddedServer.Serve(args);
+    return await EmbeddedServer.Serve(flags);
 }
 
 if (args is ["instance", .. var settings])

@@ -1,6 +1,5 @@
 extern alias program;
 
-using Microsoft.Extensions.DependencyInjection;
 using program::Granary.Server;
 
 [assembly: AssemblyFixture(typeof(Granary.Client.Tests.InProcessServer))]
@@ -16,7 +15,7 @@ public sealed class InProcessServer : IAsyncLifetime
     public static InProcessServer? Shared { get; private set; }
 
     /// <summary>The in-process client. Disposing it has no effect.</summary>
-    public GranaryClient Client => (GranaryClient)_host!.Services.GetRequiredService<IGranaryClient>();
+    public GranaryClient Client => field ??= _host!.Services.CreateInProcessClient();
 
     /// <summary>The client over grain calls. Disposing it has no effect.</summary>
     public GranaryClient OrleansClient => (GranaryClient)_orleans!.Store;
@@ -32,8 +31,7 @@ public sealed class InProcessServer : IAsyncLifetime
                 ["advertise-client-urls"] = address,
                 ["listen-orleans-url"] = $"http://127.0.0.1:{LoopbackPorts.Take()}",
                 ["log-level"] = "error",
-            },
-            static silo => silo.AddGranaryClient());
+            });
         _orleans = await OrleansClientHost.Connect([_host.OrleansGateway!], _host.OrleansClusterId);
         Shared = this;
     }

@@ -10,7 +10,7 @@ public sealed class JobServerTests : SampleTest
         const int Kills = 3;
         var directory = Directory.CreateTempSubdirectory("granary-jobs-").FullName;
         var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
-        string[] arguments = ["--data-dir", directory, "--listen-client-urls", address, "--advertise-client-urls", address, "--log-level", "warn"];
+        string[] arguments = [$"--Granary:DataDir={directory}", $"--Granary:ListenClientUrls={address}"];
         var sample = Sample.Run("JobServer", address, arguments);
         try
         {
@@ -71,17 +71,16 @@ public sealed class JobServerTests : SampleTest
         var directory = Directory.CreateTempSubdirectory("granary-jobs-").FullName;
         var addresses = Enumerable.Range(0, 3).Select(_ => $"http://127.0.0.1:{LoopbackPorts.Take()}").ToList();
         var peers = addresses.ToDictionary(static address => address, static _ => $"http://127.0.0.1:{LoopbackPorts.Take()}");
+        var members = string.Join(',', peers.Select(static peer => $"{new Uri(peer.Key).Port}={peer.Value}"));
         var samples = addresses.ConvertAll(address => Sample.Run(
             "JobServer",
             address,
-            $"--engine={engine}",
-            database is null ? $"--initial-cluster={string.Join(',', peers.Select(static peer => $"{new Uri(peer.Key).Port}={peer.Value}"))}" : $"--postgres={database.ConnectionString()}",
-            $"--name={new Uri(address).Port}",
-            $"--data-dir={Path.Combine(directory, $"{new Uri(address).Port}")}",
-            $"--listen-client-urls={address}",
-            $"--advertise-client-urls={address}",
-            $"--listen-peer-urls={peers[address]}",
-            "--log-level=warn"));
+            $"--Granary:Engine={engine}",
+            database is null ? $"--Granary:InitialCluster={members}" : $"--Granary:Postgres={database.ConnectionString()}",
+            $"--Granary:Name={new Uri(address).Port}",
+            $"--Granary:DataDir={Path.Combine(directory, $"{new Uri(address).Port}")}",
+            $"--Granary:ListenClientUrls={address}",
+            $"--Granary:ListenPeerUrls={peers[address]}"));
         try
         {
             var options = new GranaryClientOptions();
@@ -115,13 +114,14 @@ public sealed class JobServerTests : SampleTest
     [Fact]
     public async Task An_Orleans_client_submits_a_job_and_watches_for_its_result()
     {
-        var (address, gateway) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"127.0.0.1:{LoopbackPorts.Take()}");
-        await using var server = Sample.Run(
-            "JobServer", address, "--engine=memory", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", $"--listen-orleans-url=http://{gateway}");
+        var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
+        await using var server = Sample.Run("JobServer", address, "--Granary:Engine=memory", $"--Granary:ListenClientUrls={address}");
         await using var client = new GranaryClient(address);
         await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Cancellation);
+        await Takes(client, "first");
+        await Does(client, "first");
 
-        await using var sample = Sample.Run("OrleansClient", address, "--gateway", gateway, "--text", "good morning");
+        await using var sample = Sample.Run("OrleansClient", address, "--granary", address, "--text", "good morning");
         await Eventually.Holds(
             "the client has printed the result",
             () => Task.FromResult(sample.Lines.Contains("Result: GOOD MORNING")),

@@ -1,11 +1,10 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Granary.Client;
-using Granary.Orleans;
-using Granary.Server;
 using Granary.Streams.Subscribers;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Storage;
 
@@ -35,8 +34,7 @@ public sealed class EmbeddedServerTests
             handlers.Enqueue(Activity.Current);
             return Interlocked.Increment(ref calls) == 1 ? throw new IOException() : Task.CompletedTask;
         };
-        await using var host = await Start(
-            silo => silo.AddGranaryClient().AddGranaryDurableSubscriptions().Services.AddSingleton<Func<string, Script>>(_ => script));
+        await using var host = await Start(silo => silo.Services.AddSingleton<Func<string, Script>>(_ => script));
         await host.Services.GetRequiredService<IGrainFactory>().GetGrain<IScriptedGrain>("explicit").Run();
 
         using (new Activity("request").SetParentId(trace, ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded).Start())
@@ -58,15 +56,14 @@ public sealed class EmbeddedServerTests
     }
 
     [Fact]
-    public async Task With_grain_storage_in_the_store_the_server_writes_nothing_to_it_and_warns_a_subscriber_of_its_own_state()
+    public async Task A_subscriber_of_its_own_state_causes_a_warning()
     {
         var script = new Script();
-        script.OnRun = grain => SiloTest.StreamOf(grain, "").SubscribeAsync(script.Recorder);
+        script.OnRun = grain => SiloTest.StreamOf(grain, "orleans/granary/storage/").SubscribeAsync(script.Recorder);
         using var warnings = new RecordedLog();
         using var loggers = new LoggerFactory([warnings], new LoggerFilterOptions { MinLevel = LogLevel.Warning });
-        await using var host = await Start(silo => silo
-            .AddGranaryClient().AddGranaryDurableSubscriptions().AddGranaryGrainStorage("PubSubStore")
-            .Services.AddSingleton<Func<string, Script>>(_ => script).AddSingleton(loggers.CreateLogger<SubscriberChecks>()));
+        await using var host = await Start(silo =>
+            silo.Services.AddSingleton<Func<string, Script>>(_ => script).AddSingleton(loggers.CreateLogger<SubscriberChecks>()));
         var cluster = host.Services.GetRequiredService<IClusterClient>();
         var subscriber = cluster.GetGrain<IScriptedGrain>("g");
         await subscriber.Run();
@@ -82,7 +79,7 @@ public sealed class EmbeddedServerTests
     }
 
     [Fact]
-    public async Task A_server_with_a_retry_limit_does_not_start_without_the_callback()
+    public async Task An_application_with_a_retry_limit_does_not_start_without_the_callback()
     {
         var failure = await Assert.ThrowsAnyAsync<Exception>(
             static () => Start(static silo => silo.AddGranaryDurableSubscriptions(static options => options.RetryLimit = 3)));
@@ -90,7 +87,7 @@ public sealed class EmbeddedServerTests
     }
 
     [Fact]
-    public async Task A_server_that_stops_stores_its_checkpoints()
+    public async Task An_application_that_stops_stores_its_checkpoints()
     {
         var (directory, script) = (Directory.CreateTempSubdirectory("granary-streams-"), new Script());
         try
@@ -108,7 +105,7 @@ public sealed class EmbeddedServerTests
         async Task Run(params string[] keys)
         {
             await using var host = await Start(
-                silo => silo.AddGranaryClient().AddGranaryDurableSubscriptions(static options => options.CheckpointInterval = Extended)
+                silo => silo.AddGranaryDurableSubscriptions(static options => options.CheckpointInterval = Extended)
                     .Services.AddSingleton<Func<string, Script>>(_ => script),
                 directory.FullName);
             foreach (var key in keys)
@@ -119,23 +116,30 @@ public sealed class EmbeddedServerTests
         }
     }
 
-    [Fact]
-    public async Task A_server_with_implicit_subscribers_does_not_start_without_the_opt_in()
+    private static async Task<Application> Start(Action<ISiloBuilder> configure, string? directory = null)
     {
-        var failure = await Assert.ThrowsAnyAsync<Exception>(static () => Start(static _ => { }));
-        Assert.Contains("AddGranaryDurableSubscriptions", failure.Message, StringComparison.Ordinal);
+        var storage = directory is null ? "--engine=memory" : $"--data-dir={directory}";
+        var host = FlaggedApplication.Build([storage, $"--listen-client-urls=http://127.0.0.1:{LoopbackPorts.Take()}"], configure);
+        try
+        {
+            await host.StartAsync(Cancellation);
+            return new Application(host);
+        }
+        catch
+        {
+            host.Dispose();
+            throw;
+        }
     }
 
-    private static Task<GranaryHost> Start(Action<ISiloBuilder> configure, string? directory = null)
+    private sealed class Application(IHost host) : IAsyncDisposable
     {
-        var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
-        var settings = new Dictionary<string, string>
+        public IServiceProvider Services => host.Services;
+
+        public async ValueTask DisposeAsync()
         {
-            [directory is null ? "engine" : "data-dir"] = directory ?? "memory",
-            ["listen-client-urls"] = address,
-            ["advertise-client-urls"] = address,
-            ["log-level"] = "error",
-        };
-        return GranaryHost.StartAsync(settings, configure, Cancellation);
+            await host.StopAsync();
+            host.Dispose();
+        }
     }
 }

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
 
 namespace Granary.Streams.Tests;
@@ -13,16 +12,6 @@ public sealed class MisuseTests : SiloTest
         var refused = await Assert.ThrowsAsync<ArgumentException>(() => In("g", static grain =>
             grain.GetStreamProvider(CommitStream.ProviderName).GetStream<Commit>("orders", "1").SubscribeAsync(new Recorder())));
         Assert.Contains("CommitStream.OfKey or CommitStream.OfPrefix", refused.Message, StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public async Task Only_the_hub_can_subscribe_to_the_watch_stream()
-    {
-        await Start();
-        var silo = Cluster.Silos[0];
-        var provider = silo.ServiceProvider.GetRequiredService<IClusterClient>().GetStreamProvider(CommitStream.ProviderName);
-        var stream = provider.GetStream<Commit>(CommitStream.WatchesOf(silo.SiloAddress));
-        await Assert.ThrowsAsync<InvalidOperationException>(() => stream.SubscribeAsync(new Recorder()));
     }
 
     [Fact]

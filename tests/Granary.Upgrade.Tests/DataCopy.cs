@@ -95,7 +95,7 @@ internal sealed class DataCopy(params string[] flags) : IAsyncDisposable
             settings[parts[0]] = parts is [_, var value] ? value : flags[++i];
         }
 
-        var host = await Granary.Server.GranaryHost.StartAsync(settings, static _ => { }, cancellationToken);
+        var host = await Granary.Server.GranaryHost.StartAsync(settings, cancellationToken);
         return new RunningServer(Server.Address, host.DisposeAsync);
     }
 

@@ -15,8 +15,8 @@ using Orleans.Serialization.WireProtocol;
 namespace Granary.Grains.Serialization;
 
 /// <summary>
-/// Serializes protobuf messages and byte strings as arguments and results of grain calls, in their own wire format. Inside a silo,
-/// Granary's messages are treated as immutable and pass by reference, and those of an embedding application are copied.
+/// Serializes Granary's protobuf messages and byte strings as arguments and results of grain calls, in their own wire format. Inside a
+/// silo, they are treated as immutable and pass by reference. An application's messages are left to its own serializers.
 /// </summary>
 [Alias("granary-protobuf")]
 public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, ITypeFilter
@@ -25,11 +25,13 @@ public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, IType
     private static readonly Assembly OwnMessages = typeof(PutRequest).Assembly;
     private static readonly ConcurrentDictionary<Type, MessageParser> Parsers = new();
 
-    /// <summary>Whether an application's messages are left to its own serializers.</summary>
-    public bool IsOnlyForGranary { get; init; }
-
     public static IServiceCollection AddTo(IServiceCollection services)
     {
+        if (services.Any(static service => service.ServiceType == typeof(ProtobufCodec)))
+        {
+            return services;
+        }
+
         services.AddSingleton<ProtobufCodec>();
         services.AddSingleton<IGeneralizedCodec>(provider => provider.GetRequiredService<ProtobufCodec>());
         services.AddSingleton<IGeneralizedCopier>(provider => provider.GetRequiredService<ProtobufCodec>());
@@ -44,21 +46,7 @@ public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, IType
     bool? ITypeFilter.IsTypeAllowed(Type type) => IsSupported(type) ? true : null;
 
     [return: NotNullIfNotNull(nameof(input))]
-    public object? DeepCopy(object? input, CopyContext context)
-    {
-        if (input is not IMessage message || input.GetType().Assembly == OwnMessages)
-        {
-            return input;
-        }
-
-        if (!context.TryGetCopy(input, out object? copy))
-        {
-            copy = Parser(input.GetType()).ParseFrom(message.ToByteArray());
-            context.RecordCopy(input, copy);
-        }
-
-        return copy!;
-    }
+    public object? DeepCopy(object? input, CopyContext context) => input;
 
     public void WriteField<TBufferWriter>(ref Writer<TBufferWriter> writer, uint fieldIdDelta, Type? expectedType, object? value)
         where TBufferWriter : IBufferWriter<byte>
@@ -91,8 +79,8 @@ public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, IType
         return value;
     }
 
-    private bool IsSupported(Type type) => type == typeof(ByteString)
-        || (typeof(IMessage).IsAssignableFrom(type) && type.IsClass && (!IsOnlyForGranary || type.Assembly == OwnMessages));
+    private static bool IsSupported(Type type) =>
+        type == typeof(ByteString) || (type.Assembly == OwnMessages && typeof(IMessage).IsAssignableFrom(type));
 
     private static MessageParser Parser(Type type) => Parsers.GetOrAdd(type, FindParser);
 

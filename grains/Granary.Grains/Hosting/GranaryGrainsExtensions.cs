@@ -16,6 +16,7 @@ using Granary.Replication.Transitions;
 using Granary.Storage.Replicas;
 using Granary.Storage.Scans;
 using Granary.Streams;
+using Granary.Streams.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
@@ -71,7 +72,7 @@ public static class GranaryGrainsExtensions
         services.AddSingleton(options.Balancing);
         services.AddHostedService<RangeBalancer>();
         services.AddSingleton<RequestSamples>().AddSingleton<MemberLoads>().AddHostedService<UsageScans>();
-        services.AddSingleton<WatchStreams>();
+        services.AddSingleton<WatchStreams>().AddSingleton<WatchSubscriber>();
         services.AddHostedService<LeaseStart>();
         services.AddSingleton<ForwardedWrites>();
         services.AddSingleton<RangeWriters>();

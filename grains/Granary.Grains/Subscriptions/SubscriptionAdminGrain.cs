@@ -12,7 +12,7 @@ internal sealed class SubscriptionAdminGrain : Grain, ISubscriptionAdminGrain
 {
     public const string TypeName = "granary-subscription-admin";
 
-    private DeliveryAgent Agent => ServiceProvider.GetService<DeliveryAgent>() ?? ServiceProvider.GetService<RunningAgent>()?.Agent
+    private DeliveryAgent Agent => ServiceProvider.GetRequiredService<RunningAgent>().Agent
         ?? throw new OrleansException("The application of this member is starting or stopping.");
 
     public Task<SubscriptionListResponse> List(SubscriptionListRequest request, string member) =>

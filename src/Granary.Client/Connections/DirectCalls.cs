@@ -58,7 +58,6 @@ internal abstract class DirectCalls : ICalls
                     continue;
                 }
 
-                OnFailed(exception);
                 activity?.SetStatus(ActivityStatusCode.Error, exception.Status.Detail);
                 Telemetry.Called(method.Name, _time.GetElapsedTime(start), attempt, exception.StatusCode);
                 throw Failures.Exception(exception, mayHaveHappened: method.Kind != CallKind.Read && mayBeApplied);
@@ -77,11 +76,6 @@ internal abstract class DirectCalls : ICalls
 
     /// <summary>Whether another attempt is safe and may succeed.</summary>
     protected virtual bool IsRetryable(CallKind kind, RpcException failure, int attempt) => failure.StatusCode == StatusCode.Unavailable && kind != CallKind.Write;
-
-    /// <summary>Called when a unary call has failed after its last attempt.</summary>
-    protected virtual void OnFailed(RpcException failure)
-    {
-    }
 
     /// <summary>Makes one attempt of a unary call.</summary>
     /// <exception cref="RpcException">The attempt has failed, has timed out or was canceled.</exception>

@@ -2,12 +2,9 @@ using Granary.Settings;
 
 namespace Granary.Hosting.Engines;
 
-/// <summary>The differences between the engines that an embedding application can notice.</summary>
+/// <summary>The differences between the engines that matter outside their modules.</summary>
 internal static class EngineTraits
 {
-    /// <summary>Whether Orleans listens on ports of its own, which the application can move.</summary>
-    public static bool UsesOrleansListener(this Engine engine) => engine == Engine.Postgres;
-
     public static bool SurvivesRestart(this Engine engine) => engine != Engine.Memory;
 
     /// <summary>How many of the voting members must run for a write to commit.</summary>

@@ -35,9 +35,6 @@ internal sealed class PeerNetwork : IDisposable
     /// <summary>The silo's membership table if the server starts without other members.</summary>
     public InProcessMembershipTable SingleServerTable { get; } = new();
 
-    /// <summary>The port at which other members reach this one, after <see cref="Reserve"/>.</summary>
-    public int? AdvertisedPort => _peer?.Advertised.Port;
-
     private ServerOptions Options => _server.Options;
 
     /// <summary>Resolves this server's address, and checks that its ports are free. Nothing is bound yet.</summary>

@@ -14,8 +14,6 @@ internal sealed record CallOrigin(Caller Caller, string Peer, string? TraceParen
     /// <inheritdoc cref="CallContext.ApplicationCalls"/>
     public LongRunningCalls? ApplicationCalls { get; init; }
 
-    public static CallOrigin InProcess(string? userName) => new(CallerOf(userName), "in-cluster");
-
     public static CallOrigin Of(StoreRequest request) => new(CallerOf(request.UserName), "orleans-client", request.TraceParent, request.TraceState);
 
     private static Caller CallerOf(string? userName) => userName is null ? Caller.Server : Caller.Of(userName);

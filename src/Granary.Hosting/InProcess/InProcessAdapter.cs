@@ -11,7 +11,8 @@ internal sealed class InProcessAdapter(RpcMethods methods, RequestPipeline pipel
 {
     private volatile bool _isClosed;
 
-    public ApplicationCalls ApplicationCalls { get; } = new();
+    /// <summary>The long-running calls of this process's application, which outlast those of all other clients in a stop.</summary>
+    public LongRunningCalls ApplicationCalls { get; } = new();
 
     /// <summary>Makes a call with one request and one response. The method may be a stream that responds once to each request.</summary>
     /// <exception cref="RpcException">The call has failed.</exception>

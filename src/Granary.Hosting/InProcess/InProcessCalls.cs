@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Client.Connections;
+using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Grpc.Core;
 using Orleans.Runtime;
@@ -9,16 +10,12 @@ using Orleans.Runtime;
 namespace Granary.Hosting.InProcess;
 
 /// <summary>The client's transport inside a server. It calls the in-process adapter.</summary>
-internal sealed class InProcessCalls(InProcessAdapter adapter, string? userName, TimeSpan callTimeout, TimeProvider time)
-    : DirectCalls(callTimeout, time)
+internal sealed class InProcessCalls(InProcessAdapter adapter, TimeSpan callTimeout, TimeProvider time) : DirectCalls(callTimeout, time)
 {
-    private readonly CallOrigin _origin =
-        CallOrigin.InProcess(userName) with { ApplicationCalls = adapter.ApplicationCalls.LongRunning };
+    private readonly CallOrigin _origin = new(Caller.Server, "in-cluster") { ApplicationCalls = adapter.ApplicationCalls };
 
     protected override bool IsRetryable(CallKind kind, RpcException failure, int attempt) =>
-        !adapter.ApplicationCalls.LongRunning.AreEnding && base.IsRetryable(kind, failure, attempt);
-
-    protected override void OnFailed(RpcException failure) => adapter.ApplicationCalls.RecordFailure(failure.Status);
+        !adapter.ApplicationCalls.AreEnding && base.IsRetryable(kind, failure, attempt);
 
     // The hub retains the keys, whose arrays belong to the caller.
     public override IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>

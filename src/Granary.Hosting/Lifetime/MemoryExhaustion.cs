@@ -6,8 +6,7 @@ namespace Granary.Hosting.Lifetime;
 /// <remarks>
 /// The allocation that fails can be anywhere, such as in a timer's callback or between a task and its continuation, and libraries catch
 /// the exception. The server would keep running with parts of it waiting forever. This class therefore observes the exception where it is
-/// thrown. One allocation that is too large for a heap that is less than half full fails only its own operation, and is ignored. So is
-/// one of an embedding application, whose code receives the exception as it would without the server.
+/// thrown. One allocation that is too large for a heap that is less than half full fails only its own operation, and is ignored.
 /// </remarks>
 internal sealed class MemoryExhaustion : IDisposable
 {
@@ -15,22 +14,14 @@ internal sealed class MemoryExhaustion : IDisposable
 
     private readonly Action _onExhausted;
     private readonly long _minHeapBytes;
-    private readonly bool _hasApplication;
     private bool _isReported;
 
     /// <param name="onExhausted">Called once, on the thread whose allocation failed. It should not allocate.</param>
     /// <param name="minHeapBytes">The size below which the heap is not exhausted; null for half of its limit.</param>
-    /// <param name="hasApplication">Whether the process also runs an application's code.</param>
-    public MemoryExhaustion(Action onExhausted, long? minHeapBytes = null, bool hasApplication = false)
+    public MemoryExhaustion(Action onExhausted, long? minHeapBytes = null)
     {
         _onExhausted = onExhausted;
         _minHeapBytes = minHeapBytes ?? LimitBytes / 2;
-        _hasApplication = hasApplication;
-        if (hasApplication)
-        {
-            ApplicationAllocations.Prepare();
-        }
-
         AppDomain.CurrentDomain.FirstChanceException += Observe;
     }
 
@@ -41,9 +32,8 @@ internal sealed class MemoryExhaustion : IDisposable
 
     private void Observe(object? sender, FirstChanceExceptionEventArgs thrown)
     {
-        if (thrown.Exception is not OutOfMemoryException failure
+        if (thrown.Exception is not OutOfMemoryException
             || GC.GetTotalMemory(forceFullCollection: false) < _minHeapBytes
-            || (_hasApplication && ApplicationAllocations.IsOwnFailure(failure))
             || Interlocked.Exchange(ref _isReported, true))
         {
             return;

@@ -15,28 +15,21 @@ internal sealed class OutOfMemoryExit : IDisposable
     private readonly Thread _thread;
     private volatile bool _isDisposed;
 
-    /// <param name="format">The format of the log.</param>
-    /// <param name="hasApplication">Whether an embedding application gets time to stop, as after any other failure.</param>
-    public OutOfMemoryExit(LogFormat format, bool hasApplication)
+    public OutOfMemoryExit(LogFormat format)
     {
         var line = Encoding.UTF8.GetBytes(ProcessLimits.FatalLine($"exiting: {MemoryExhaustion.Reason}", format == LogFormat.Json));
-        _thread = new Thread(() => Run(line, hasApplication)) { IsBackground = true, Name = "Out of memory" };
+        _thread = new Thread(() => Run(line)) { IsBackground = true, Name = "Out of memory" };
         _thread.Start();
-        _exhaustion = new MemoryExhaustion(Report, hasApplication: hasApplication);
+        _exhaustion = new MemoryExhaustion(Report);
 
         void Report()
         {
             _changed.Set();
-            if (!hasApplication)
-            {
-                // The exception must not propagate: if nothing catches it, the runtime aborts before the other thread has run.
-                _thread.Join();
-            }
+
+            // The exception must not propagate: if nothing catches it, the runtime aborts before the other thread has run.
+            _thread.Join();
         }
     }
-
-    /// <summary>How long an application has after the message to stop by itself.</summary>
-    public TimeSpan ExitTimeout { get; set; }
 
     public void Dispose()
     {
@@ -47,7 +40,7 @@ internal sealed class OutOfMemoryExit : IDisposable
         _changed.Dispose();
     }
 
-    private void Run(byte[] line, bool hasApplication)
+    private void Run(byte[] line)
     {
         _changed.WaitOne();
         if (_isDisposed)
@@ -56,9 +49,6 @@ internal sealed class OutOfMemoryExit : IDisposable
         }
 
         SystemConsole.WriteError(line);
-        if (!_changed.WaitOne(hasApplication ? ExitTimeout : TimeSpan.Zero))
-        {
-            SystemProcess.ExitImmediately(ServerFailedException.ExitCode);
-        }
+        SystemProcess.ExitImmediately(ServerFailedException.ExitCode);
     }
 }

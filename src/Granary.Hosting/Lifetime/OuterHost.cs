@@ -2,6 +2,5 @@ namespace Granary.Hosting.Lifetime;
 
 /// <summary>An application that runs the server beside a silo of its own. To its cluster, that server is a plain member.</summary>
 /// <param name="Loggers">Receives the server's log; null for standard error.</param>
-/// <param name="ConfigureSilo">Changes the server's private silo.</param>
 /// <param name="WithSettingNames">Replaces the flags in a message with the application's settings.</param>
-internal sealed record OuterHost(ILoggerFactory? Loggers, Action<ISiloBuilder> ConfigureSilo, Func<string, string> WithSettingNames);
+internal sealed record OuterHost(ILoggerFactory? Loggers, Func<string, string> WithSettingNames);

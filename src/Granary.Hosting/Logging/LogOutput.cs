@@ -10,8 +10,8 @@ internal static class LogOutput
     public static void Configure(ILoggingBuilder logging, LogLevel level, LogFormat format, ILoggerFactory? output = null)
     {
         logging.SetMinimumLevel(level);
-        logging.AddLibraryFilter("Orleans", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error, others: level);
-        logging.AddLibraryFilter("Microsoft", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error, others: level);
+        logging.AddFilter("Orleans", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
+        logging.AddFilter("Microsoft", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
 
         // They repeat an error every few seconds while a member is down, which the engine has reported.
         foreach (var category in (string[])[OrleansInternals.CancellationCategory, OrleansInternals.ClientDirectoryCategory])
@@ -20,7 +20,7 @@ internal static class LogOutput
         }
 
         // The gRPC library logs each client that cancels a stream, with a stack trace.
-        logging.AddLibraryFilter("Grpc", LogLevel.Critical, others: level);
+        logging.AddFilter("Grpc", LogLevel.Critical);
 
         // Their warnings do not apply here: server GC is off by choice, the watchdog's first check measures the machine's uptime, and HTTP/2 is served without TLS.
         string?[] inapplicable = [typeof(Silo).FullName, OrleansInternals.WatchdogCategory, "Microsoft.AspNetCore.Server.Kestrel"];
@@ -30,7 +30,7 @@ internal static class LogOutput
         }
 
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
-        logging.AddLibraryFilter("Polly", LogLevel.Error, others: level);
+        logging.AddFilter("Polly", LogLevel.Error);
         if (level != LogLevel.Debug)
         {
             UnreachableSiloFilter.AddTo(logging.Services);

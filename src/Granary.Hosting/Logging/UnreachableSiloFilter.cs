@@ -26,9 +26,7 @@ internal sealed partial class UnreachableSiloFilter(LoggerFactory loggers) : ILo
     public ILogger CreateLogger(string categoryName)
     {
         var logger = loggers.CreateLogger(categoryName);
-        var logsEachCall = categoryName is "Polly" or "Orleans.Messaging"
-            || categoryName.StartsWith("Granary.Streams.Delivery.", StringComparison.Ordinal);
-        return logsEachCall ? new FilteredLogger(logger, this) : logger;
+        return categoryName is "Polly" or "Orleans.Messaging" ? new FilteredLogger(logger, this) : logger;
     }
 
     public void AddProvider(ILoggerProvider provider) => loggers.AddProvider(provider);
@@ -66,13 +64,11 @@ internal sealed partial class UnreachableSiloFilter(LoggerFactory loggers) : ILo
         public void Log<TState>(
             LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
-            // An application may have set this category to the debug level.
-            var isFiltered = exception is not null && !logger.IsEnabled(LogLevel.Debug);
-            if (isFiltered && IsUnreachable(exception!))
+            if (exception is not null && IsUnreachable(exception))
             {
-                filter.Report(exception!);
+                filter.Report(exception);
             }
-            else if (!isFiltered || (exception as EtcdException)?.Error != EtcdError.LeaderChanged)
+            else if ((exception as EtcdException)?.Error != EtcdError.LeaderChanged)
             {
                 logger.Log(logLevel, eventId, state, exception, formatter);
             }

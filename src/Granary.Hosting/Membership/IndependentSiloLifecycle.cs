@@ -6,10 +6,10 @@ namespace Granary.Hosting.Membership;
 /// <summary>Orleans' silo lifecycle, without the steps that make a start depend on reaching every other silo.</summary>
 /// <remarks>Orleans has no options for these, so they are found by name.</remarks>
 /// <param name="probesSilos">Whether Orleans probes the other silos, and declares those that do not respond dead.</param>
-internal class IndependentSiloLifecycle(ILoggerFactory loggers, ILocalSiloDetails silo, bool probesSilos)
+internal sealed class IndependentSiloLifecycle(ILoggerFactory loggers, ILocalSiloDetails silo, bool probesSilos)
     : SiloLifecycleSubject(loggers.CreateLogger<SiloLifecycleSubject>(), silo)
 {
-    protected const string MembershipAgent = OrleansInternals.MembershipAgentName;
+    private const string MembershipAgent = OrleansInternals.MembershipAgentName;
 
     // Silos that respond need far less, and all publish their load periodically anyway.
     private static readonly TimeSpan LoadTimeout = TimeSpan.FromMilliseconds(250);
@@ -32,18 +32,16 @@ internal class IndependentSiloLifecycle(ILoggerFactory loggers, ILocalSiloDetail
 
     public override Task OnStart(CancellationToken cancellationToken)
     {
-        Report(OrleansInternals.ConnectivityStep, HasStep(MembershipAgent, ServiceLifecycleStage.ValidateInitialConnectivity));
-        Report(OrleansInternals.HealthMonitorStep, probesSilos || HasStep(OrleansInternals.HealthMonitorName));
-        Report(OrleansInternals.LoadPublisherStep, HasStep(OrleansInternals.LoadPublisherName));
+        OrleansInternals.ConnectivityStep.Report(HasStep(MembershipAgent, ServiceLifecycleStage.ValidateInitialConnectivity), loggers);
+        OrleansInternals.HealthMonitorStep.Report(probesSilos || HasStep(OrleansInternals.HealthMonitorName), loggers);
+        OrleansInternals.LoadPublisherStep.Report(HasStep(OrleansInternals.LoadPublisherName), loggers);
         return base.OnStart(cancellationToken);
     }
 
-    protected bool HasStep(string name, int? stage = null) =>
+    private bool HasStep(string name, int? stage = null) =>
         _steps.Exists(step => step.Name == name && (stage is null || step.Stage == stage));
 
-    protected void Report(OrleansInternal step, bool isFound) => step.Report(isFound, loggers);
-
-    protected sealed class Step(Func<CancellationToken, Task> start, Func<CancellationToken, Task> stop) : ILifecycleObserver
+    private sealed class Step(Func<CancellationToken, Task> start, Func<CancellationToken, Task> stop) : ILifecycleObserver
     {
         public Task OnStart(CancellationToken cancellationToken) => start(cancellationToken);
 

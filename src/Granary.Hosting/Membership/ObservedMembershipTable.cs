@@ -1,19 +1,12 @@
 using Granary.Hosting.Startup;
-using Granary.Replication;
 
 namespace Granary.Hosting.Membership;
 
-/// <summary>Wraps any engine's membership table, to exchange <see cref="SiloTraits"/> and to report conflicts on this silo's row.</summary>
-internal sealed class ObservedMembershipTable(IMembershipTable table, SiloTraitCache traits, ILocalSiloDetails silo) : IMembershipTable
+/// <summary>Wraps any engine's membership table, to exchange <see cref="SiloTraits"/>.</summary>
+internal sealed class ObservedMembershipTable(IMembershipTable table, SiloTraitCache traits) : IMembershipTable
 {
-    private readonly Signal _conflicts = new();
-
-    /// <summary>Completes when an update of this silo's row loses against another change of the table.</summary>
-    public Task NextConflict => _conflicts.Next;
-
     public static void AddTo(IServiceCollection services) => services.Decorate<IMembershipTable>(static (table, provider) =>
-        new ObservedMembershipTable(
-            table, provider.GetRequiredService<SiloTraitCache>(), provider.GetRequiredService<ILocalSiloDetails>()));
+        new ObservedMembershipTable(table, provider.GetRequiredService<SiloTraitCache>()));
 
     public async Task<MembershipTableData> ReadAll()
     {
@@ -29,16 +22,8 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, SiloTraitC
         return table.InsertRowAsync(entry, tableVersion);
     }
 
-    public async Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion)
-    {
-        var isWritten = await table.UpdateRowAsync(entry, etag, tableVersion);
-        if (!isWritten && entry.SiloAddress.Equals(silo.SiloAddress))
-        {
-            _conflicts.Notify();
-        }
-
-        return isWritten;
-    }
+    public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
+        table.UpdateRowAsync(entry, etag, tableVersion);
 
     public Task InitializeMembershipTable(bool tryInitTableVersion) => table.InitializeMembershipTableAsync(tryInitTableVersion);
 

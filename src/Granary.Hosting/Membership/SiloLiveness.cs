@@ -15,6 +15,9 @@ internal static class SiloLiveness
         silo.Configure<ClusterMembershipOptions>(static membership =>
         {
             membership.ProbeTimeout = ProbeTimeout;
+
+            // By default, Orleans halves the timeout for a silo that has responded quickly.
+            membership.MinProbeTimeout = ProbeTimeout;
             membership.NumMissedProbesLimit = 3;
             membership.NumVotesForDeathDeclaration = 1;
             membership.TableRefreshTimeout = TimeSpan.FromSeconds(10);
@@ -28,15 +31,6 @@ internal static class SiloLiveness
             // On PostgreSQL, these heartbeats show which processes are running.
             membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(0.5);
             membership.NumMissedTableIAmAliveLimit = 3;
-        });
-
-        // By default, Orleans halves the timeout for a silo that has responded quickly. An application's own values are kept.
-        silo.Services.PostConfigure<ClusterMembershipOptions>(static membership =>
-        {
-            if (membership.ProbeTimeout == ProbeTimeout && membership.MinProbeTimeout == ProbeTimeout / 2)
-            {
-                membership.MinProbeTimeout = ProbeTimeout;
-            }
         });
         silo.Services.AddSingleton<SiloLifecycleSubject>(
             services => ActivatorUtilities.CreateInstance<IndependentSiloLifecycle>(services, server.FailsOverGrains));

@@ -22,7 +22,7 @@ internal sealed class SiloPort : IConnectionListenerFactory
     /// <summary>Passes a connection to the silo. Returns false if the silo has not started, or has stopped.</summary>
     public bool TryAccept(Socket socket) => _listener?.TryAccept(socket) is true;
 
-    /// <summary>Replaces Orleans' listeners, so that an embedding application's ConfigureEndpoints opens no port either.</summary>
+    /// <summary>Replaces Orleans' listeners, so that the silo opens no port of its own.</summary>
     public void AddTo(IServiceCollection services, bool keepsGateway)
     {
         // Their service keys are internal to Orleans. It registers the listener for silos first, and then the gateway's.

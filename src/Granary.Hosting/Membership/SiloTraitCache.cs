@@ -50,6 +50,6 @@ internal sealed class SiloTraitCache(SiloTraits local, IServiceProvider services
         }
 
         // The silo is of an earlier release.
-        return entry.RoleName == PlainRole ? SiloTraits.None : SiloTraits.Application | SiloTraits.Reminders;
+        return entry.RoleName == PlainRole ? SiloTraits.None : SiloTraits.Application;
     }
 }

@@ -32,17 +32,14 @@ internal static class MetricsExtensions
     /// <summary>Exports the meters of one server. Other servers in the process have factories of their own, whose meters are dropped here.</summary>
     /// <param name="services">The server's services.</param>
     /// <param name="meters">The server's meter factory. The caller disposes of it.</param>
-    /// <param name="hasApplication">Whether the silo hosts an application's grains.</param>
-    public static void AddGranaryMetrics(this IServiceCollection services, IMeterFactory meters, bool hasApplication)
+    public static void AddGranaryMetrics(this IServiceCollection services, IMeterFactory meters)
     {
         var meterNames = meters is StoreMeters ofStore ? Array.ConvertAll(MeterNames, ofStore.NameOf) : MeterNames;
 
-        // A meter without a scope, such as the runtime's, describes the whole process. Meters that an embedding application adds are its own choice.
+        // A meter without a scope, such as the runtime's, describes the whole process.
         bool IsOfAnotherHost(Instrument instrument) =>
             instrument.Meter.Scope is { } scope && scope != meters && meterNames.Contains(instrument.Meter.Name);
         bool IsOurs(Instrument instrument) => IsGranary(instrument, meters);
-        int LimitOf(Instrument instrument) =>
-            meterNames.Contains(instrument.Meter.Name) ? SeriesLimits.Of(instrument, hasApplication) : SeriesLimits.Many;
 
         services.AddSingleton(meters).AddMetrics();
         services.AddSingleton<ServerInstruments>();
@@ -65,7 +62,7 @@ internal static class MetricsExtensions
             metrics.AddView(instrument =>
                 IsOfAnotherHost(instrument) ? MetricStreamConfiguration.Drop
                 : IsOurs(instrument) ? null
-                : new MetricStreamConfiguration { CardinalityLimit = LimitOf(instrument) });
+                : new MetricStreamConfiguration { CardinalityLimit = SeriesLimits.Of(instrument) });
 
             metrics.AddPrometheusExporter(prometheus =>
             {
@@ -130,7 +127,7 @@ internal static class MetricsExtensions
 
     private static MetricStreamConfiguration Named(Instrument instrument, string name, double[] bounds)
     {
-        var limit = SeriesLimits.Of(instrument, hasApplication: false);
+        var limit = SeriesLimits.Of(instrument);
         return instrument.GetType().GetGenericTypeDefinition() == typeof(Histogram<>)
             ? new ExplicitBucketHistogramConfiguration { Name = name, Boundaries = bounds, CardinalityLimit = limit }
             : new MetricStreamConfiguration { Name = name, CardinalityLimit = limit };

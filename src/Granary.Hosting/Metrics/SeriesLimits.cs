@@ -11,18 +11,17 @@ namespace Granary.Hosting.Metrics;
 /// </summary>
 internal static class SeriesLimits
 {
-    public const int Many = 500;
-
     /// <summary>The start of the names of the metrics that have a series for each named store.</summary>
     public const string NamedStorePrefix = "granary_named_store_";
 
     private const int Few = 32;
+    private const int Many = 500;
     private const int OfRpcs = 128;
     private const int OfRpcStatuses = 2000;
     private const int OfNamedStores = 2048;
 
     // These have labels for members, silos, listeners, exception types or grain types.
-    private static readonly string[] MetersWithMany = [PeerMetrics.MeterName, RaftMetrics.MeterName];
+    private static readonly string[] MetersWithMany = [PeerMetrics.MeterName, RaftMetrics.MeterName, SubscriptionMetrics.MeterName];
     private static readonly string[] NamesWithMany =
     [
         "dotnet.exceptions", "kestrel.connection", "kestrel.tls_handshake", "etcd_debugging_server_alarms", "orleans-messaging-pings",
@@ -31,7 +30,7 @@ internal static class SeriesLimits
     ];
 
     /// <summary>Returns the limit for an instrument of one of the server's meters.</summary>
-    public static int Of(Instrument instrument, bool hasApplication)
+    public static int Of(Instrument instrument)
     {
         var meter = StoreMeters.PlainNameOf(instrument);
         if (meter == RpcMetrics.MeterName)
@@ -51,7 +50,6 @@ internal static class SeriesLimits
         }
 
         var hasMany = MetersWithMany.Contains(meter)
-            || (hasApplication && meter is "Microsoft.Orleans" or SubscriptionMetrics.MeterName)
             || Array.Exists(NamesWithMany, name => instrument.Name.StartsWith(name, StringComparison.Ordinal));
         return hasMany ? Many : Few;
     }

@@ -45,9 +45,6 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
     /// <summary>The call counters of the open replicas.</summary>
     public IEnumerable<RpcMetrics> Calls => _runners.Values.Select(static runner => runner.Calls).OfType<RpcMetrics>();
 
-    /// <summary>Completes when a stop has closed all replicas. The default store stops only then.</summary>
-    public Task Stopped { get; private set; } = Task.CompletedTask;
-
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
         Environment.Network.Port.Hosting = this;
@@ -70,12 +67,7 @@ internal sealed class NamedStoreSet : BackgroundService, IStoreHosting
         return Task.WhenAll([Router.Close(), .. _runners.Values.Select(static runner => runner.Clients?.Close() ?? Task.CompletedTask)]);
     }
 
-    // An embedding application's grains deactivate meanwhile, because they have only the shutdown timeout.
-    public override Task StopAsync(CancellationToken cancellationToken)
-    {
-        Stopped = StopReplicas();
-        return Environment.Server.ConfigureSilo is null ? Stopped : Task.CompletedTask;
-    }
+    public override Task StopAsync(CancellationToken cancellationToken) => StopReplicas();
 
     public override void Dispose()
     {

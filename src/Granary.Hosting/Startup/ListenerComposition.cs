@@ -14,8 +14,7 @@ namespace Granary.Hosting.Startup;
 /// <summary>Composes what a server and a witness share: Kestrel with its listeners, logging and metrics.</summary>
 internal static class ListenerComposition
 {
-    public static WebApplicationBuilder CreateBuilder(
-        ServerOptions options, IMeterFactory meters, bool hasApplication, ILoggerFactory? output = null)
+    public static WebApplicationBuilder CreateBuilder(ServerOptions options, IMeterFactory meters, ILoggerFactory? output = null)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "granary" });
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
@@ -33,7 +32,7 @@ internal static class ListenerComposition
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = ServerContext.ShutdownTimeout);
 
         // Before the silo, so that measurements from its grains' activation are recorded.
-        builder.Services.AddGranaryMetrics(meters, hasApplication);
+        builder.Services.AddGranaryMetrics(meters);
         return builder;
     }
 }

@@ -3,9 +3,7 @@ using Granary.Hosting.Engines;
 using Granary.Hosting.Internals;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
-using Granary.Hosting.SharedSilo;
 using Granary.Hosting.Stores;
-using Granary.Orleans;
 using Granary.Replication;
 using Granary.WebConsole.GrainDashboard;
 using Orleans.Configuration;
@@ -28,28 +26,18 @@ internal static class SiloComposition
         network.ConfigureSilo(silo);
         StoreGrains.AddTo(silo.Services, store.Services);
 
-        silo.Services.AddSingleton<StoreDeparture>();
-        ProviderGrainPlacement.AddTo(silo.Services);
-        if (server.ConfigureSilo is null)
-        {
-            // The store's services call grains, so they start after the silo and stop before it. An application needs them for longer.
-            silo.Services.AddSingleton<IHostedService>(
-                services => new HostedStep(store.Start, services.GetRequiredService<StoreDeparture>().Run));
-            var traits = SiloTraits.ReportsPhase | (server.Outer is null ? SiloTraits.None : SiloTraits.OuterApplication);
-            silo.Services.AddSingleton(services => new SiloTraitCache(traits, services));
-            server.Outer?.ConfigureSilo(silo);
-        }
-
+        // The store's services call grains, so they start after the silo and stop before it.
+        silo.Services.AddSingleton<StoreDeparture>().AddSingleton<IHostedService>(
+            services => new HostedStep(store.Start, services.GetRequiredService<StoreDeparture>().Run));
+        var traits = SiloTraits.ReportsPhase | (server.Outer is null ? SiloTraits.None : SiloTraits.OuterApplication);
+        silo.Services.AddSingleton(services => new SiloTraitCache(traits, services));
         if (options.EnableGrainDashboard)
         {
             var startsInBackground = silo.AddGrainDashboard(isAlone: !options.IsCluster);
             OrleansInternals.DashboardStart.Report(startsInBackground, server.Diagnostics.Loggers);
         }
 
-        silo.LeaveOutGrainsOfNoDashboard();
-
-        // Grains of an embedding application may let the client's exceptions reach their callers.
-        silo.Services.AllowClientExceptions();
+        GrainSeparation.KeepStore(silo);
 
         // Calls last as long as their client waits: compactions and long scans take their time.
         silo.Configure<SiloMessagingOptions>(messaging =>

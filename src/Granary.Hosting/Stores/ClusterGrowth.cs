@@ -89,7 +89,6 @@ internal sealed partial class ClusterGrowth(
         {
             RaftConversion.RefuseIfHeld(server.Options);
             var options = EngineChoice.AsRaft(ServerRestart.OptionsAfter(server.Options));
-            server.ValidateApplication?.Invoke(options);
             var peer = PeerEndpoint.Of(options);
             GatewayPort.Of(options, peer);
             PeerEndpoint.MustBeFree(options);

@@ -10,7 +10,6 @@ using Granary.Mvcc.Auth;
 using Granary.Security.Jwt;
 using Granary.Settings;
 using Granary.Streams.Registry;
-using Granary.Streams.Subscribers;
 
 namespace Granary.Hosting.Stores;
 
@@ -23,7 +22,6 @@ internal static class StoreComposition
         var options = server.Options;
         services.AddSingleton(options).AddSingleton(storage.TemporarySpace);
         services.AddGranaryStore(GrainSettings.Of(options), storage.Replica, storage.Log, storage.Leadership);
-        services.AddSingleton<WatchSubscriber>();
         engine.AddStoreServices(services);
         services.AddGranaryApi(ApiSettings.Of(options));
         services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();

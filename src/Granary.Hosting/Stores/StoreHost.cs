@@ -26,14 +26,10 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
     private readonly StoreContainer _container = new();
     private readonly TaskCompletionSource<StoreCatalog> _catalog = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ClusterGrowth? _growth;
-    private volatile bool _isOpen;
     private volatile RaftModule? _raft;
 
     /// <summary>The replica and the log; null until they are open.</summary>
     public ServerStorage? Storage { get; private set; }
-
-    /// <summary>Whether <see cref="Open"/> has registered the services. An application's configuration runs concurrently with it.</summary>
-    public bool IsOpen => _isOpen;
 
     /// <summary>The default store has the catalog of named stores once it is on Raft. A single server gets it only if it grows.</summary>
     public Task<StoreCatalog> Catalog => _catalog.Task;
@@ -82,8 +78,6 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
             OpenCatalog(raft);
         }
 
-        _isOpen = true;
-
         void OpenCatalog(RaftModule module)
         {
             _raft = module;
@@ -91,7 +85,7 @@ internal sealed class StoreHost(ServerContext server, PeerNetwork network, Engin
         }
     }
 
-    /// <summary>Offers the default store's services to the process and an embedding application, and its membership to the silo.</summary>
+    /// <summary>Offers the default store's services to the process, and its membership to the silo.</summary>
     public Task OfferTo(IServiceCollection process, CancellationToken cancellationToken)
     {
         _container.ExportTo(process);

@@ -24,7 +24,7 @@ internal static class WitnessMonitoring
         }
 
         options = options with { ListenClientUrls = [], ListenClientHttpUrls = [] };
-        var builder = ListenerComposition.CreateBuilder(options, meters, hasApplication: false);
+        var builder = ListenerComposition.CreateBuilder(options, meters);
         SecurityComposition.AddTls(builder.Services, options, loggers);
         var app = builder.Build();
         var metrics = ((IApplicationBuilder)app).New();

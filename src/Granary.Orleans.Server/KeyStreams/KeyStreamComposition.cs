@@ -1,6 +1,5 @@
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Streams.Implicit;
-using Granary.Streams;
 using Granary.Streams.Delivery;
 using Granary.Streams.Hosting;
 using Granary.Streams.Reading;
@@ -8,7 +7,6 @@ using Granary.Streams.Registry;
 using Granary.Streams.Remote;
 using Granary.Streams.Subscribers;
 using Orleans.Metadata;
-using Orleans.Streams;
 
 namespace Granary.Orleans.Server.KeyStreams;
 
@@ -21,9 +19,6 @@ internal static class KeyStreamComposition
         services.Configure<ClientBindings>(static bindings => bindings.IsSameStore = true);
         services.AddSingleton<ClientStreamStore, RelayedStreamStore>();
         services.AddSingleton<IStreamStore>(static all => all.GetRequiredService<ClientStreamStore>());
-        services.AddSingleton(ImplicitBindings.OfSilo).AddSingleton<SubscriptionMetrics>().AddSingleton<PartitionOwnership>();
-        services.AddClientSubscriber().AddSingleton<KeyStreamProvider, GrainKeyStreams>().AddKeyedSingleton<IStreamProvider>(
-            CommitStream.ProviderName, static (provider, _) => provider.GetRequiredService<KeyStreamProvider>());
 
         // The subscriptions of services use the client even beside a replica, because it outlasts a restart of the server.
         services.AddSingleton<StreamReaders, LocalStreamReaders>();

@@ -4,6 +4,7 @@ using Granary.Hosting.Lifetime;
 using Granary.Orleans.Server.Deployments;
 using Granary.Settings;
 using Granary.Streams.Delivery;
+using Granary.Streams.Registry;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Metadata;
@@ -134,21 +135,20 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
     private SupervisedServer StartServer()
     {
         var callTimeout = _services.GetRequiredService<IOptions<GranaryClientOptions>>().Value.CallTimeout;
-        var outer = new OuterHost(_loggers, ConfigureSilo, SettingsSection.WithKeys);
+        var outer = new OuterHost(_loggers, SettingsSection.WithKeys);
 
         // A shared server outlives the log of the silo that has started it.
         return _deployment.IsTestCluster
-            ? new(_deployment.Server! with { LogLevel = LogLevel.Warning }, outer with { Loggers = null }, callTimeout)
-            : new(_deployment.Server!, outer, callTimeout);
+            ? new(_deployment.Server! with { LogLevel = LogLevel.Warning }, outer with { Loggers = null }, ConfigureSilo, callTimeout)
+            : new(_deployment.Server!, outer, ConfigureSilo, callTimeout);
 
         void ConfigureSilo(ISiloBuilder silo)
         {
-            GrainSeparation.KeepStore(silo);
             _deployment.ClientPort?.OfferToKestrel(silo.Services);
 
             // The other members' applications may need the quorum for as long as this one may take to stop.
             silo.Configure<HostOptions>(host => host.ShutdownTimeout = _shutdownTimeout);
-            silo.Services.AddSingleton<IGrainPropertiesProvider, DeliveryProperties>().AddSingleton<RunningAgent>();
+            silo.Services.AddSingleton<IGrainPropertiesProvider>(new DeliveryProperties(new ImplicitBindings([])));
         }
     }
 

@@ -21,7 +21,7 @@ internal sealed class ServerRun(GranaryServer server, TimeSpan callTimeout) : ID
     public IServiceProvider Services => server.Services;
 
     public ICalls Calls { get; } =
-        new InProcessCalls(server.Services.GetRequiredService<InProcessAdapter>(), userName: null, callTimeout, TimeProvider.System);
+        new InProcessCalls(server.Services.GetRequiredService<InProcessAdapter>(), callTimeout, TimeProvider.System);
 
     /// <summary>Serves the calls that other instances relay.</summary>
     public ICallGrains CallGrains { get; } = new CallGrains(server.Services.GetRequiredService<IGrainFactory>());
@@ -68,7 +68,7 @@ internal sealed class ServerRun(GranaryServer server, TimeSpan callTimeout) : ID
     {
         await _ending.CancelAsync();
         Leave();
-        await Services.GetRequiredService<InProcessAdapter>().ApplicationCalls.LongRunning.EndAll();
+        await Services.GetRequiredService<InProcessAdapter>().ApplicationCalls.EndAll();
         await _unused.Task;
     }
 

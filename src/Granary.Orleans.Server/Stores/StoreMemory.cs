@@ -16,6 +16,9 @@ internal sealed class StoreMemory(SupervisedServer server, bool canRestart, Time
     // The part of the heap's limit below which a server has enough memory to start.
     private const double RecoveredShare = 0.7;
 
+    // Released at the first failure, so that grains can save if the heap stays full. It is never written, and takes no physical memory.
+    private static readonly int ReserveBytes = (int)Math.Min(16 << 20, MemoryExhaustion.LimitBytes / 32);
+
     private static readonly TimeSpan UnwindTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StartTime = TimeSpan.FromMinutes(1);
 
@@ -52,7 +55,12 @@ internal sealed class StoreMemory(SupervisedServer server, bool canRestart, Time
     private async Task<bool> IsExhaustedBeforeEnd()
     {
         var exhausted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        using var exhaustion = new MemoryExhaustion(() => exhausted.TrySetResult(), hasApplication: true);
+        var reserve = GC.AllocateUninitializedArray<byte>(ReserveBytes);
+        using var exhaustion = new MemoryExhaustion(() =>
+        {
+            reserve = null;
+            exhausted.TrySetResult();
+        });
         return await Task.WhenAny(server.Ended, exhausted.Task) == exhausted.Task;
     }
 

@@ -12,12 +12,14 @@ internal sealed class SupervisedServer : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _draining = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ILogger _logger;
+    private readonly Action<ISiloBuilder> _configureSilo;
     private volatile TaskCompletionSource<ServerRun> _current = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile Exception? _failure;
 
-    public SupervisedServer(ServerOptions options, OuterHost outer, TimeSpan callTimeout)
+    public SupervisedServer(ServerOptions options, OuterHost outer, Action<ISiloBuilder> configureSilo, TimeSpan callTimeout)
     {
         CallTimeout = callTimeout;
+        _configureSilo = configureSilo;
         _logger = outer.Loggers?.CreateLogger("Granary") ?? NullLogger.Instance;
 
         // The server must not inherit the trace or the request context of its first caller.
@@ -100,7 +102,7 @@ internal sealed class SupervisedServer : IAsyncDisposable
             await (fullDisk?.WaitForSpace(_stopping.Token) ?? Task.CompletedTask);
             try
             {
-                await GranaryServer.Start(options, _stopping.Token, configureSilo: null, Supervise, outer);
+                await GranaryServer.Start(options, _stopping.Token, _configureSilo, Supervise, outer);
             }
             catch (Exception) when (fullDisk is { HasSpace: false })
             {

@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Grains.Serialization;
 using Granary.Orleans.Clustering;
 using Granary.Orleans.Directories;
 using Granary.Orleans.Leases;
@@ -42,7 +43,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryClustering(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions().AddStoreCodec();
+        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
         builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>());
@@ -54,7 +55,7 @@ public static class GranaryHostingExtensions
     public static IClientBuilder UseGranaryClustering(this IClientBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions().AddStoreCodec();
+        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
         builder.Services.AddSingleton<IGatewayListProvider, GranaryGatewayList>();
         return builder;
     }
@@ -90,7 +91,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryReminderService(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions().AddStoreCodec();
+        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
         builder.AddReminders();
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IReminderTable, GranaryReminderTable>();
@@ -108,7 +109,7 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        builder.Services.AllowClientExceptions().AddStoreCodec();
+        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
         return builder.AddGrainDirectory(name, static (services, name) => new GranaryGrainDirectory(
             name,
             services.GetRequiredService<IGranaryClient>(),
@@ -123,7 +124,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryLeaseProvider(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions().AddStoreCodec();
+        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
         builder.Services.AddSingleton<ILeaseProvider, GranaryLeaseProvider>();
         return builder;
     }
@@ -136,7 +137,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder AddGranaryImplicitSubscriptions(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AllowClientExceptions().AddStoreCodec();
+        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
         ImplicitSubscriptions.AddTo(builder.Services);
         return builder;
     }

@@ -1,3 +1,4 @@
+using Granary.Grains.Serialization;
 using Granary.Orleans.Storage;
 using Granary.Orleans.Streams;
 using Microsoft.Extensions.DependencyInjection;
@@ -77,7 +78,7 @@ internal static class MoveRegistration
 
         ReplacedService<IReminderTable>.Detach(services, name: null);
         ReplacedService<IMembershipTable>.Detach(services, name: null);
-        services.AllowClientExceptions().AddStoreCodec().TryAddSingleton<StoreFaultLog>();
+        ProtobufCodec.AddTo(services.AllowClientExceptions()).TryAddSingleton<StoreFaultLog>();
         services.AddSingleton(options);
         services.AddSingleton<MoveKeys>().AddSingleton<OldProviders>().AddSingleton<ServingSilos>();
         services.AddSingleton<ReminderCopy>();

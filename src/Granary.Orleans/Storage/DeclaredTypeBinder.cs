@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Streams.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Newtonsoft.Json;
 using Newtonsoft.Json.Serialization;
@@ -68,7 +69,7 @@ internal sealed class DeclaredTypeBinder : ISerializationBinder
         catch (JsonSerializationException)
         {
             var name = string.IsNullOrWhiteSpace(assemblyName) ? typeName : $"{typeName},{assemblyName}";
-            if (_services.GetRequiredService<TypeResolver>().TryResolveType(name, out var type) && IsAllowed(type))
+            if (_services.GetRequiredService<TypeResolver>().TryResolveType(RenamedAssemblyBinder.Rename(name), out var type) && IsAllowed(type))
             {
                 return type;
             }

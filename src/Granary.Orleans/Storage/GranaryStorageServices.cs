@@ -1,3 +1,4 @@
+using Granary.Grains.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
@@ -10,7 +11,7 @@ internal static class GranaryStorageServices
 {
     public static void AddTo(IServiceCollection services, string name, Action<GranaryGrainStorageOptions>? configure)
     {
-        services.AllowClientExceptions().AddStoreCodec();
+        ProtobufCodec.AddTo(services.AllowClientExceptions());
         services.AddOptions<GranaryGrainStorageOptions>(name)
             .Configure(configure ?? (static _ => { }))
             .Validate(static one => one.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be greater than 0.");

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Streams.Hosting;
 using Newtonsoft.Json;
 using Newtonsoft.Json.Serialization;
 using Orleans.Serialization;
@@ -70,9 +71,14 @@ internal sealed class JsonStateSerializer : IGrainStorageSerializer
     private JsonSerializerSettings SettingsOf(Type state) =>
         _settingsOfState.GetOrAdd(state, static (state, self) => self.Bind(state), this);
 
-    private JsonSerializerSettings Bind(Type state) => _settings.SerializationBinder?.GetType() == typeof(OrleansJsonSerializationBinder)
-        ? new JsonSerializerSettings(_settings) { SerializationBinder = new DeclaredTypeBinder(state, _settings, _services) }
-        : _settings;
+    // An application's own binder decides alone.
+    private JsonSerializerSettings Bind(Type state)
+    {
+        var binder = (_settings.SerializationBinder as RenamedAssemblyBinder)?.Inner ?? _settings.SerializationBinder;
+        return binder?.GetType() == typeof(OrleansJsonSerializationBinder)
+            ? new JsonSerializerSettings(_settings) { SerializationBinder = new DeclaredTypeBinder(state, _settings, _services) }
+            : _settings;
+    }
 
     // Collects the types of one write that the reader might refuse.
     private sealed class WrittenTypes(DeclaredTypeBinder binder) : ISerializationBinder

@@ -44,7 +44,7 @@ internal static class ServeCommand
     }
 
     /// <summary>Gives a command the server's flags and action.</summary>
-    public static void AddTo(Command command, Action<ISiloBuilder>? configureSilo)
+    public static void AddTo(Command command)
     {
         command.Options.Add(new Option<string>("--config-file"));
         foreach (var flag in Flags.Effective)
@@ -60,7 +60,7 @@ internal static class ServeCommand
         command.SetAction((parsed, cancellationToken) =>
         {
             var (flags, file) = FlagsOf(parsed);
-            return Serve(flags, file, StandardErrorOf(parsed), configureSilo, cancellationToken);
+            return Serve(flags, file, StandardErrorOf(parsed), cancellationToken);
         });
     }
 
@@ -78,13 +78,13 @@ internal static class ServeCommand
     }
 
     private static async Task<int> Serve(
-        Dictionary<string, string> flags, string? configFile, StandardError standardError, Action<ISiloBuilder>? configureSilo, CancellationToken cancellationToken)
+        Dictionary<string, string> flags, string? configFile, StandardError standardError, CancellationToken cancellationToken)
     {
         standardError.ReportCrashes();
         try
         {
             var options = ServerSettings.Read(flags, configFile, Environment.GetEnvironmentVariables(), standardError.Warn);
-            await ServerProcess.Run(options, cancellationToken, configureSilo);
+            await ServerProcess.Run(options, cancellationToken);
             return 0;
         }
         catch (SettingsException exception)

@@ -18,13 +18,14 @@ public static class GranaryStreamsClientExtensions
     {
         ArgumentNullException.ThrowIfNull(client);
         ProtobufCodec.AddTo(client.Services);
-        client.Services.AddClientSubscriber().AddSingleton<KeyStreamProvider>().AddKeyedSingleton<IStreamProvider>(
-            CommitStream.ProviderName, static (services, _) => services.GetRequiredService<KeyStreamProvider>());
+        client.Services.AddClientSubscriber().AddSingleton<KeyStreamProvider>();
         return client;
     }
 
     internal static IServiceCollection AddClientSubscriber(this IServiceCollection services) => services
         .AddSingleton<StreamReaders>()
         .AddSingleton<ClientSubscriber>()
+        .AddKeyedSingleton<IStreamProvider>(
+            CommitStream.ProviderName, static (provider, _) => provider.GetRequiredService<KeyStreamProvider>())
         .AddHostedService(static provider => provider.GetRequiredService<ClientSubscriber>());
 }

@@ -1,3 +1,4 @@
+using Granary.Streams.Delivery;
 using Granary.Streams.Registry;
 using Granary.Streams.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
@@ -20,8 +21,14 @@ internal static class SubscribingGrains
                 static options => options is { RetryLimit: null, OnRetryLimit: null } or { RetryLimit: >= 0, OnRetryLimit: not null },
                 "RetryLimit must be 0 or more, and be set together with OnRetryLimit, which decides whether a commit is skipped.");
         services.AddSingleton<SubscriberChecks>().AddSingleton<HandlerFailures>().AddSingleton<SubscriptionRegistry>();
-        services.AddOptions<OrleansJsonSerializerOptions>().PostConfigure<KeyStreamProvider>(
-            static (json, provider) => json.JsonSerializerSettings.Converters.Add(new KeyStreamJsonConverter(provider)));
+        services.AddSingleton(ImplicitBindings.OfSilo).AddSingleton<SubscriptionMetrics>().AddSingleton<PartitionOwnership>();
+        services.AddClientSubscriber().AddSingleton<KeyStreamProvider, GrainKeyStreams>();
+        services.AddOptions<OrleansJsonSerializerOptions>().PostConfigure<KeyStreamProvider>(static (json, provider) =>
+        {
+            var settings = json.JsonSerializerSettings;
+            settings.Converters.Add(new KeyStreamJsonConverter(provider));
+            settings.SerializationBinder = settings.SerializationBinder is { } binder ? new RenamedAssemblyBinder(binder) : null;
+        });
         return silo.AddGrainExtension<IDeliveryExtension, GrainSubscriber>();
     }
 }

@@ -1,14 +1,9 @@
 using Granary.Storage.Replicas;
 using Granary.Streams.Delivery;
-using Granary.Streams.Hosting;
 using Granary.Streams.Reading;
-using Granary.Streams.Registry;
 using Granary.Streams.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
-using Orleans.Metadata;
-using Orleans.Runtime;
-using Orleans.Serialization;
 using Orleans.Streams;
 
 namespace Granary.Streams;
@@ -22,14 +17,9 @@ public static class GranaryStreamsExtensions
     /// </summary>
     public static ISiloBuilder AddGranaryStreams(this ISiloBuilder silo)
     {
-        silo.Services.AddSingleton<WatchSubscriber>();
-        silo.Services.AddClientSubscriber().AddSingleton<KeyStreamProvider, SiloKeyStreamProvider>();
+        silo.Services.AddKeyedSingleton<IStreamProvider, WatchStreamProvider>(CommitStream.ProviderName);
         silo.Services.AddSingleton<CommitFanOut>().AddSingleton<IChangeSource, ReplicaSource>();
-        silo.Services.AddSingleton(ImplicitBindings.OfSilo).AddSingleton<SubscriptionMetrics>();
-        silo.Services.AddSingleton<IConfigurationValidator, ImplicitSubscriptionCheck>();
-        silo.Services.AddKeyedSingleton<IStreamProvider>(
-            CommitStream.ProviderName, static (services, _) => services.GetRequiredService<KeyStreamProvider>());
-        silo.Services.PostConfigure<OrleansJsonSerializerOptions>(static json => StoredTypeNames.AddTo(json.JsonSerializerSettings));
+        silo.Services.AddSingleton<StreamReaders>().AddSingleton<SubscriptionMetrics>().AddSingleton<RunningAgent>();
         return silo;
     }
 
@@ -45,23 +35,6 @@ public static class GranaryStreamsExtensions
     public static ISiloBuilder AddGranaryDurableSubscriptions(this ISiloBuilder silo, Action<DurableSubscriptionOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(silo);
-        var services = silo.Services.Configure(configure ?? (static _ => { }));
-        if (services.Any(static service => service.ServiceType == typeof(SubscriptionRegistry)))
-        {
-            return silo;
-        }
-
-        if (!services.Any(static service => service.ServiceType == typeof(CommitFanOut)))
-        {
-            throw new InvalidOperationException(
-                "This silo has no Granary replica. Call UseGranary() first, start it with GranaryHost, " +
-                "or use the streams of Granary.Orleans with a remote store.");
-        }
-
-        services.AddSingleton<IGrainPropertiesProvider, DeliveryProperties>().AddSingleton<PartitionOwnership>();
-        services.AddSingleton<CheckpointStore>().AddSingleton<DeliveryServices>().AddSingleton<DeliveryAgent>();
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ImplicitSubscriptionStart>();
-        services.AddHostedService(static provider => provider.GetRequiredService<DeliveryAgent>());
-        return silo.AddSubscribingGrains();
+        return silo.Configure(configure ?? (static _ => { }));
     }
 }

@@ -19,15 +19,11 @@ internal sealed class WatchSubscriber(Replica replica) : ISubscriber
 
     public Task<Guid> Subscribe(StreamId stream, CommitHandler handler, long? from)
     {
-        var hub = handler.BatchObserver;
-        if (hub is not ICommitFilter filter)
-        {
-            throw new InvalidOperationException($"Only {Name} subscribes to {stream}. For all keys, use CommitStream.OfPrefix(\"\").");
-        }
+        var hub = handler.BatchObserver!;
 
         // One read of history is far cheaper than a gap, which would send every watcher to catch up.
         var id = Guid.NewGuid();
-        var reader = new FeedReader(replica.Feed, from ?? replica.State.Revision + 1, filter) { History = replica };
+        var reader = new FeedReader(replica.Feed, from ?? replica.State.Revision + 1, (ICommitFilter)hub) { History = replica };
 
         // A silo has one hub, so an earlier reader belongs to an activation that failed before it could unsubscribe.
         Interlocked.Exchange(ref _current, new Reading(id, reader))?.Reader.Dispose();

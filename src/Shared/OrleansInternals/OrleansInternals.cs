@@ -23,12 +23,10 @@ internal static class OrleansInternals
     public const string PubSubStateType = "Orleans.Streams.PubSubGrainState, Orleans.Streaming";
     public const string SubscriberInterface = "Orleans.Streams.IStreamConsumerExtension";
     public const string DeliveryTokenClass = "Orleans.Streams.DeliveryToken";
-    public const string VersionStoreGrainClass = "Orleans.Runtime.Versions.VersionStoreGrain";
     public const string GrainDirectoryClass = "Orleans.Runtime.GrainDirectory.LocalGrainDirectory";
     public const string MembershipAgentName = "MembershipAgent";
     public const string HealthMonitorName = "ClusterHealthMonitor";
     public const string LoadPublisherName = "DeploymentLoadPublisher";
-    public const string HostedClientPrefix = "hosted-";
     public const string MembershipCategory = "Orleans.Runtime.MembershipService";
     public const string CancellationCategory = "Orleans.Runtime.GrainCallCancellationManager";
     public const string ClientDirectoryCategory = "Orleans.Runtime.GrainDirectory.ClientDirectory";
@@ -41,30 +39,6 @@ internal static class OrleansInternals
         Name = "Orleans.Hosting.SiloHostedService",
         Purpose = "order the silo's start and stop with those of the store",
         Without = "grains could not save their state in a stop",
-        IsRequired = true,
-    };
-
-    public static readonly OrleansInternal Catalog = new()
-    {
-        Name = "Orleans.Runtime.Catalog",
-        Purpose = "activate the store's grains while the silo joins or leaves",
-        Without = "the application could not use the store in its start and its stop",
-        IsRequired = true,
-    };
-
-    public static readonly OrleansInternal ActivationDirectory = new()
-    {
-        Name = "Orleans.Runtime.ActivationDirectory",
-        Purpose = "deactivate the application's grains before the store's",
-        Without = "grains could not save their state in a stop",
-        IsRequired = true,
-    };
-
-    public static readonly OrleansInternal Ring = new()
-    {
-        Name = "Orleans.Runtime.ConsistentRing.IConsistentRingProvider",
-        Purpose = "keep reminders, grain services and stream queues on the silos that have the application",
-        Without = "those that are assigned to a plain member would never run",
         IsRequired = true,
     };
 
@@ -85,26 +59,11 @@ internal static class OrleansInternals
 
     // Steps of the silo's lifecycle.
 
-    public static readonly OrleansInternal SiloSteps = new()
-    {
-        Name = "the silo's own lifecycle steps",
-        Purpose = "keep the store's grains active until the application has stopped",
-        Without = "grains could not save their state in a stop",
-        IsRequired = true,
-    };
-
     public static readonly OrleansInternal ConnectivityStep = new()
     {
         Name = "the lifecycle step that validates the initial connectivity",
         Purpose = "skip that step",
         Without = "a member cannot start while the silo of another is unreachable",
-    };
-
-    public static readonly OrleansInternal StatusStep = new()
-    {
-        Name = "the lifecycle step that announces a silo's stop",
-        Purpose = "retry that step without Orleans' delays",
-        Without = "members that stop together leave their grains less time to save",
     };
 
     public static readonly OrleansInternal HealthMonitorStep = new()
@@ -149,27 +108,6 @@ internal static class OrleansInternals
             && OrleansTypes.Has(
                 ConnectionManagerType,
                 "Void OnConnectionTerminated(Orleans.Runtime.SiloAddress, Orleans.Runtime.Messaging.Connection, System.Exception)"),
-    };
-
-    public static readonly OrleansInternal ProviderGrains = new()
-    {
-        Name = $"{PubSubGrainClass} and {VersionStoreGrainClass}",
-        Purpose = "place those grains on the silos that have the application's storage providers",
-        Without = "they fail on the plain members of a cluster",
-        Probe = static () =>
-            OrleansTypes.Has($"{PubSubGrainClass}, Orleans.Streaming") && OrleansTypes.Has($"{VersionStoreGrainClass}, Orleans.Runtime"),
-    };
-
-    public static readonly OrleansInternal HostedClientId = new()
-    {
-        Name = "the ID of a silo's hosted client",
-        Purpose = "tell its own calls from those of an Orleans client",
-        Without = "the application's call filters also see the store's calls, and can reject them",
-        Probe = static () =>
-        {
-            var id = OrleansTypes.Call("Orleans.Runtime.HostedClient, Orleans.Runtime", "CreateHostedClientGrainId", SiloAddress.Zero);
-            return $"{id}".Contains($"/{HostedClientPrefix}", StringComparison.Ordinal);
-        },
     };
 
     public static readonly OrleansInternal LogCategories = new()

@@ -23,8 +23,4 @@ internal static class OrleansTypes
         var members = Type.GetType(type)?.GetMembers(Declared);
         return members is not null && signatures.All(signature => members.Any(member => member.ToString() == signature));
     }
-
-    /// <summary>Calls a static method with one parameter. Returns null if there is none.</summary>
-    public static object? Call<T>(string type, string method, T argument) =>
-        Type.GetType(type)?.GetMethod(method, Declared & ~BindingFlags.Instance, [typeof(T)])?.Invoke(obj: null, [argument]);
 }

@@ -1,10 +1,6 @@
-extern alias program;
-
 using Granary.Benchmarks.Reports;
+using Granary.Benchmarks.Streams;
 using Granary.Client;
-using Granary.TestSupport;
-using Microsoft.Extensions.DependencyInjection;
-using program::Granary.Server;
 
 namespace Granary.Benchmarks.Comparisons;
 
@@ -16,30 +12,18 @@ internal sealed class InProcessComparison(CompareOptions options, Report report)
     /// <summary>Measures, and prints a table.</summary>
     public async Task Run(CancellationToken cancellationToken)
     {
-        var directory = Directory.CreateTempSubdirectory("granary-in-cluster-").FullName;
-        var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
-        var settings = new Dictionary<string, string>
-        {
-            ["data-dir"] = directory,
-            ["listen-client-urls"] = address,
-            ["advertise-client-urls"] = address,
-            ["log-level"] = "error",
-        };
         List<Statistics> wireRounds = [];
         List<Statistics> directRounds = [];
-        await using (var host = await GranaryHost.StartAsync(settings, static silo => silo.AddGranaryClient(), cancellationToken))
+        await using (var server = await EmbeddedServer.Start(arrivals: null, cancellationToken))
         {
-            await using var wire = new GranaryClient(address);
-            var direct = host.Services.GetRequiredService<IGranaryClient>();
             for (var round = 0; round < options.Rounds; round++)
             {
-                wireRounds.Add(await Measure(wire, cancellationToken));
-                directRounds.Add(await Measure(direct, cancellationToken));
+                wireRounds.Add(await Measure(server.Client, cancellationToken));
+                directRounds.Add(await Measure(server.InProcessClient, cancellationToken));
                 await Console.Error.WriteLineAsync($"by gRPC {wireRounds[^1]}, within the cluster {directRounds[^1]}");
             }
         }
 
-        Directory.Delete(directory, recursive: true);
         var table = report.Table("The client of the server's own process", "by gRPC", "within the cluster");
         Row("puts/s, 100 callers", static figures => figures.Put);
         Row("puts/s, one caller", static figures => figures.PutOfOne);

@@ -3,7 +3,6 @@ using Granary.Grains.Watches;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Streams.Reading;
-using Granary.Streams.SiloStream;
 
 namespace Granary.Grains.Tests.Watches;
 
@@ -185,7 +184,8 @@ internal sealed class HubWorld : IDisposable
         _cursor = Math.Clamp(_cursor + skip, 2, _store.Replica.State.Revision + 1);
         while (count > 0)
         {
-            if (SiloCommits.Read(_store.Replica, _cursor, count) is not { } commits)
+            var available = FeedCommits.Read(_store.Replica.Feed, _cursor) ?? HistoryCommits.Read(_store.Replica, _cursor);
+            if (available?.Take(count).ToArray() is not { } commits)
             {
                 // After a compaction, the stream resumes at the oldest available revision.
                 Assert.True(_cursor < _store.Replica.State.CompactedRevision, $"Revision {_cursor} cannot be read.");

@@ -63,26 +63,12 @@ public sealed class MemoryReturnTests
         }
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task The_heap_of_an_application_is_never_compacted(bool hasApplication)
+    [Fact]
+    public async Task The_heap_of_a_program_that_embeds_the_server_is_never_compacted()
     {
-        var options = new ServerOptions
-        {
-            Engine = Engine.Memory,
-            ListenClientUrls = [ListenUrl.Parse("http://127.0.0.1:0")],
-            LogLevel = Microsoft.Extensions.Logging.LogLevel.Error,
-        };
+        await using var host = await MemoryHost.Start(configure: null);
 
-        await GranaryServer.Start(options, Cancellation, hasApplication ? static _ => { } : null, Check);
-
-        async Task<bool> Check(GranaryServer started)
-        {
-            await using var server = started;
-            Assert.Equal(hasApplication, server.Services.GetService<IServerHeap>() is null);
-            return false;
-        }
+        Assert.Null(host.Services.GetService<IServerHeap>());
     }
 
     private static async Task<List<double>> SecondsOfReleases(Heap heap)

@@ -13,24 +13,23 @@ public sealed class EmbeddedGrowthTests : IDisposable
     public void Dispose() => Directory.Delete(_home, recursive: true);
 
     [Fact]
-    public async Task A_host_grows_into_a_cluster_that_shares_its_grains()
+    public async Task A_host_grows_into_a_cluster_without_a_restart()
     {
         var (a, b) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"http://127.0.0.1:{LoopbackPorts.Take()}");
         await using var first = await Start("a", a, []);
-        Assert.Equal(1, await CounterAt(first).Next());
-        await first.Services.GetRequiredService<IGranaryClient>().Administration.AddMemberAsync([b], cancellationToken: Cancellation);
+        await using var client = new GranaryClient(first.ClientUrls[0]);
+        await client.PutAsync("key", "value", cancellationToken: Cancellation);
+        await client.Administration.AddMemberAsync([b], cancellationToken: Cancellation);
 
         await using var second = await Start(
             "b", b, new() { ["initial-cluster"] = $"a={a},b={b}", ["initial-cluster-state"] = "existing" });
-        Assert.Equal((2, 3), (await CounterAt(second).Next(), await CounterAt(first).Next()));
+        await using var other = new GranaryClient(second.ClientUrls[0]);
+        Assert.Equal("value", (await other.GetAsync("key", Cancellation))?.Value.ToString());
         var silos = await second.Services.GetRequiredService<IGrainFactory>().GetGrain<IManagementGrain>(0).GetHosts(true, Cancellation);
         Assert.Equal(2, silos.Count);
         Assert.Equal(("granary", "granary"), (first.OrleansClusterId, second.OrleansClusterId));
         Assert.False(first.Failed.IsCompleted);
     }
-
-    private static ICounterGrain CounterAt(GranaryHost host) =>
-        host.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("counter");
 
     private Task<GranaryHost> Start(string name, string peerUrl, Dictionary<string, string> further) => GranaryHost.StartAsync(
         new Dictionary<string, string>(further)
@@ -43,6 +42,5 @@ public sealed class EmbeddedGrowthTests : IDisposable
             ["election-timeout"] = "5000",
             ["log-level"] = "fatal",
         },
-        static silo => silo.AddGranaryClient(),
         Cancellation);
 }

@@ -14,7 +14,7 @@ public sealed class EmbeddingTests
         var home = Directory.CreateTempSubdirectory("granary-embedded-").FullName;
         var (data, address) = (Path.Combine(home, "data"), $"http://127.0.0.1:{LoopbackPorts.Take()}");
         var settings = new Dictionary<string, string> { ["data-dir"] = data, ["listen-client-urls"] = $"unix://{home}/socket", ["advertise-client-urls"] = address, ["log-level"] = "error" };
-        await using (await GranaryHost.StartAsync(settings, static _ => { }, TestContext.Current.CancellationToken))
+        await using (await GranaryHost.StartAsync(settings, TestContext.Current.CancellationToken))
         {
             Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode($"{home}/socket"));
         }

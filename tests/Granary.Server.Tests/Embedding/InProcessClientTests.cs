@@ -1,39 +1,36 @@
 using System.Security.Cryptography;
 using Granary.Api.Metrics;
 using Granary.Client;
-using Granary.Client.Connections;
 using Granary.Hosting.InProcess;
-using Granary.Hosting.Lifetime;
 using Granary.TestSupport;
-using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests.Embedding;
 
-/// <summary>Grains and services in a server's process call the store, and get the same results as a gRPC client.</summary>
+/// <summary>An application calls the server of its process, and gets the same results as a gRPC client.</summary>
 public sealed class InProcessClientTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_grain_gets_a_client_whose_writes_are_visible_to_other_clients()
+    public async Task Its_writes_are_visible_to_other_clients_and_theirs_to_it()
     {
-        await using var host = await Start(out var address);
-        using var outside = new GranaryClient(address);
-        var counter = host.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("visits");
-        Assert.Equal((1, 2, 3), (await counter.Next(), await counter.Next(), await counter.Next()));
-        Assert.Equal("3", (await outside.GetAsync("visits", Cancellation))!.Value.ToString());
+        await using var host = await Start();
+        using var outside = new GranaryClient(host.ClientUrls[0]);
+        var client = host.Services.CreateInProcessClient();
+        await outside.PutAsync("visits", "1", cancellationToken: Cancellation);
+        await client.PutAsync("visits", "2", cancellationToken: Cancellation);
+        Assert.Equal("2", (await outside.GetAsync("visits", Cancellation))!.Value.ToString());
 
-        var update = await FirstAsync(
-            host.Services.GetRequiredService<IGranaryClient>().WatchAsync("visits", new WatchOptions { StartRevision = 2 }, Cancellation));
+        var update = await FirstAsync(client.WatchAsync("visits", new WatchOptions { StartRevision = 2 }, Cancellation));
         Assert.Equal("1", update.Events[0].KeyValue.Value.ToString());
     }
 
     [Fact]
     public async Task Its_calls_are_in_the_charts_and_the_rpc_metrics()
     {
-        await using var host = await Start(out _);
-        var client = host.Services.GetRequiredService<IGranaryClient>();
+        await using var host = await Start();
+        var client = host.Services.CreateInProcessClient();
         var puts = host.Services.GetRequiredService<RpcMetrics>().Find("/etcdserverpb.KV/Put")!;
         var (calls, durations) = (puts.Started, Durations());
         for (var i = 0; i < 5; i++)
@@ -49,8 +46,8 @@ public sealed class InProcessClientTests
     [Fact]
     public async Task A_caller_may_reuse_its_arrays_after_a_call()
     {
-        await using var host = await Start(out _);
-        var client = host.Services.GetRequiredService<IGranaryClient>();
+        await using var host = await Start();
+        var client = host.Services.CreateInProcessClient();
         byte[] key = [.. "key"u8], value = [.. "value"u8];
         var put = await client.PutAsync(key, value, cancellationToken: Cancellation);
         value.AsSpan().Clear();
@@ -61,16 +58,9 @@ public sealed class InProcessClientTests
     }
 
     [Fact]
-    public async Task A_service_that_fails_ends_the_program_with_an_error()
+    public async Task A_background_service_that_fails_ends_the_server()
     {
-        var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
-        string[] flags = ["--engine=memory", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", "--log-level=error"];
-        Assert.Equal(ServerFailedException.ExitCode, await GranaryHost.RunAsync(flags, static silo => silo.Services.AddHostedService<Failing>()));
-
-        await using var host = await GranaryHost.StartAsync(
-            flags.Select(static flag => flag[2..].Split('=', 2)).ToDictionary(static flag => flag[0], static flag => flag[1]),
-            static silo => silo.Services.AddHostedService<Failing>(),
-            Cancellation);
+        await using var host = await MemoryHost.Start(static silo => silo.Services.AddHostedService<Failing>());
         Assert.Equal(
             "the service Failing has failed: it was to be expected", await host.Failed.WaitAsync(TimeSpan.FromSeconds(60), Cancellation));
     }
@@ -78,8 +68,8 @@ public sealed class InProcessClientTests
     [Fact]
     public async Task Snapshot_chunks_stay_valid_after_later_reads()
     {
-        await using var host = await Start(out _);
-        var client = host.Services.GetRequiredService<IGranaryClient>();
+        await using var host = await Start();
+        var client = host.Services.CreateInProcessClient();
         for (var i = 0; i < 100; i++)
         {
             await client.PutAsync($"key{i}", new byte[50_000], cancellationToken: Cancellation);
@@ -96,31 +86,15 @@ public sealed class InProcessClientTests
     }
 
     [Fact]
-    public async Task The_server_may_do_anything_and_a_user_what_is_permitted()
+    public async Task It_needs_no_login()
     {
-        await using var host = await Start(out _);
-        var client = host.Services.GetRequiredService<IGranaryClient>();
+        await using var host = await Start();
+        var client = host.Services.CreateInProcessClient();
         await client.Administration.AddRoleAsync("root", Cancellation);
         await client.Administration.AddUserAsync("root", "secret", Cancellation);
         await client.Administration.GrantRoleAsync("root", "root", Cancellation);
-        await client.Administration.AddRoleAsync("app", Cancellation);
-        await client.Administration.AddUserAsync("ann", "anns", Cancellation);
-        await client.Administration.GrantRoleAsync("ann", "app", Cancellation);
-        await client.Administration.GrantPermissionAsync(
-            "app", new Permission(KeyRange.Prefix("app/"), PermissionKind.ReadWrite), Cancellation);
         await client.Administration.EnableAuthenticationAsync(Cancellation);
         await client.PutAsync("anything", "goes", cancellationToken: Cancellation);
-
-        using var ann = As(host, "ann");
-        await ann.PutAsync("app/a", "1", cancellationToken: Cancellation);
-        var refused = await Assert.ThrowsAsync<GranaryException>(() => ann.PutAsync("anything", "2", cancellationToken: Cancellation));
-        Assert.Equal((StatusCode.PermissionDenied, "etcdserver: permission denied", false), (refused.StatusCode, refused.Message, refused.MayHaveHappened));
-        refused = await Assert.ThrowsAsync<GranaryException>(
-            async () => await FirstAsync(ann.WatchAsync("anything", cancellationToken: Cancellation)));
-        Assert.Equal(StatusCode.PermissionDenied, refused.StatusCode);
-
-        using var stranger = As(host, "nobody");
-        await Assert.ThrowsAsync<GranaryException>(() => stranger.GetAsync("app/a", Cancellation));
         Assert.Equal("goes", (await client.GetAsync("anything", Cancellation))!.Value.ToString());
     }
 
@@ -130,8 +104,8 @@ public sealed class InProcessClientTests
         var audit = Path.GetTempFileName();
         try
         {
-            await using var host = await Start(out _, ("quota-backend-bytes", "1048576"), ("audit-log", audit));
-            var client = host.Services.GetRequiredService<IGranaryClient>();
+            await using var host = await Start(("quota-backend-bytes", "1048576"), ("audit-log", audit));
+            var client = host.Services.CreateInProcessClient();
             await client.PutAsync("audited", "secret", cancellationToken: Cancellation);
             var refused = await Assert.ThrowsAsync<GranaryException>(async () =>
             {
@@ -155,13 +129,12 @@ public sealed class InProcessClientTests
     [Fact]
     public async Task A_call_ends_when_it_is_canceled_and_a_watch_when_the_server_stops()
     {
-        var host = await Start(out _);
-        var client = host.Services.GetRequiredService<IGranaryClient>();
+        var host = await Start();
+        var client = host.Services.CreateInProcessClient();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.GetAsync("key", new CancellationToken(canceled: true)));
 
         // This call stays open until the server stops, whatever happens before.
-        var direct = new InProcessCalls(
-            host.Services.GetRequiredService<InProcessAdapter>(), userName: null, Generous, TimeProvider.System);
+        var direct = new InProcessCalls(host.Services.GetRequiredService<InProcessAdapter>(), Generous, TimeProvider.System);
         var begun = new TaskCompletionSource();
         var watching = Task.Run(
             async () =>
@@ -189,47 +162,11 @@ public sealed class InProcessClientTests
     [InlineData("auto-compaction-mode", "never", "--auto-compaction-mode")]
     public async Task A_setting_that_cannot_be_used_is_named(string name, string value, string message)
     {
-        var exception = await Assert.ThrowsAsync<InvalidOperationException>(() => Start(out _, (name, value)));
+        var exception = await Assert.ThrowsAsync<InvalidOperationException>(() => Start((name, value)));
         Assert.Contains(message, exception.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task Application_services_start_after_the_store_is_ready()
-    {
-        await using var host = await Start(out _);
-        Assert.NotNull(host.Services.GetRequiredService<FirstWrite>().Written);
-    }
-
-    private static Task<GranaryHost> Start(out string address, params (string Name, string Value)[] settings)
-    {
-        address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
-        var all = new Dictionary<string, string>
-        {
-            ["engine"] = "memory",
-            ["listen-client-urls"] = address,
-            ["advertise-client-urls"] = address,
-            ["log-level"] = "error",
-        };
-        foreach (var (name, value) in settings)
-        {
-            all[name] = value;
-        }
-
-        return GranaryHost.StartAsync(
-            all,
-            silo =>
-            {
-                silo.AddGranaryClient();
-                silo.Services.AddSingleton<FirstWrite>();
-                silo.Services.AddHostedService(static services => services.GetRequiredService<FirstWrite>());
-            },
-            Cancellation);
-    }
-
-    private static GranaryClient As(GranaryHost host, string user) => new(
-        new InProcessCalls(
-            host.Services.GetRequiredService<InProcessAdapter>(), user, Generous, TimeProvider.System),
-        TimeProvider.System);
+    private static Task<GranaryHost> Start(params (string Name, string Value)[] settings) => MemoryHost.Start(configure: null, settings);
 
     private static async Task<WatchUpdate> FirstAsync(IAsyncEnumerable<WatchUpdate> updates)
     {
@@ -248,14 +185,5 @@ public sealed class InProcessClientTests
             await Task.Delay(Timeout.Infinite, lifetime.ApplicationStarted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw new InvalidOperationException("it was to be expected");
         }
-    }
-
-    private sealed class FirstWrite(IGranaryClient client) : Microsoft.Extensions.Hosting.IHostedService
-    {
-        public PutResult? Written { get; private set; }
-
-        public async Task StartAsync(CancellationToken cancellationToken) => Written = await client.PutAsync("first", "write", cancellationToken: cancellationToken);
-
-        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }
 }

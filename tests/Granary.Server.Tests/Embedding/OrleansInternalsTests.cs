@@ -40,18 +40,6 @@ public sealed class OrleansInternalsTests
     }
 
     [Fact]
-    public async Task A_server_with_an_application_misses_nothing()
-    {
-        using var log = new RecordedLog();
-        Dictionary<string, string> flags = new() { ["engine"] = "memory", ["log-level"] = "warn" };
-        flags["listen-client-urls"] = flags["advertise-client-urls"] = "http://127.0.0.1:0";
-
-        await using var host = await GranaryHost.StartAsync(flags, silo => silo.Services.AddSingleton<ILoggerProvider>(log), Cancellation);
-
-        Assert.Equal(0, log.CountOf(Absence));
-    }
-
-    [Fact]
     public void A_missing_optional_entry_gives_one_warning_for_two_silos()
     {
         using var log = new RecordedLog();

@@ -1,7 +1,6 @@
 using Granary.Client;
 using Granary.Testing;
 using Granary.TestSupport;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Server.Tests.Embedding;
@@ -62,26 +61,9 @@ public sealed class TestServerTests
     }
 
     [Fact]
-    public async Task A_server_with_an_open_watch_stops_while_the_clock_of_the_application_is_frozen()
+    public async Task Settings_apply_and_a_wrong_setting_is_named()
     {
-        var frozen = new FakeTimeProvider(DateTimeOffset.UtcNow);
-        var server = await GranaryTestServer.StartAsync(
-            new() { ConfigureSilo = silo => silo.Services.AddSingleton<TimeProvider>(frozen) }, Cancellation);
-        using var http = new HttpClient();
-        using var watch = await http.GetAsync(
-            new Uri($"{server.Endpoint}/kv/key?watch"), HttpCompletionOption.ResponseHeadersRead, Cancellation);
-        watch.EnsureSuccessStatusCode();
-
-        await server.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(60), Cancellation);
-        await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync(new Uri($"{server.Endpoint}/health"), Cancellation));
-    }
-
-    [Fact]
-    public async Task Settings_and_grains_are_added_and_a_wrong_setting_is_named()
-    {
-        await using var server = await GranaryTestServer.StartAsync(
-            new() { Settings = { ["max-txn-ops"] = "1" }, ConfigureSilo = static silo => silo.AddGranaryClient() }, Cancellation);
-        Assert.Equal(1, await server.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("count").Next());
+        await using var server = await GranaryTestServer.StartAsync(new() { Settings = { ["max-txn-ops"] = "1" } }, Cancellation);
         var rejected = await Assert.ThrowsAsync<GranaryException>(
             () => server.Client.Txn().Then(Op.Put("a", ""), Op.Put("b", "")).CommitAsync(Cancellation));
         Assert.Equal("etcdserver: too many operations in txn request", rejected.Message);
@@ -104,7 +86,7 @@ public sealed class TestServerTests
             ["advertise-client-urls"] = Any,
             ["listen-metrics-urls"] = "http://127.0.0.2:0",
         };
-        await using var host = await GranaryHost.StartAsync(settings, static _ => { }, Cancellation);
+        await using var host = await GranaryHost.StartAsync(settings, Cancellation);
         await using var client = new GranaryClient(Assert.Single(host.ClientUrls));
         Assert.Null(await client.GetAsync("key", Cancellation));
         Assert.Equal(host.ClientUrls, host.HttpUrls);

@@ -2,7 +2,7 @@ using Granary.Grains.KeyRanges;
 using Granary.Grains.Placement;
 using Granary.Grains.Replication;
 using Granary.Hosting.Stores;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Hosting.Internal;
@@ -21,16 +21,12 @@ public sealed class StoreHostTests
     public async Task A_grain_gets_its_dependencies_from_the_store_and_not_from_the_silo()
     {
         var resolvedFromSilo = false;
-        var options = new GranaryTestServerOptions
+        await using var server = await MemoryHost.Start(silo => silo.Services.AddSingleton(_ =>
         {
-            ConfigureSilo = silo => silo.Services.AddSingleton(_ =>
-            {
-                resolvedFromSilo = true;
-                return new KeyRangeOptions();
-            }),
-        };
-        await using var server = await GranaryTestServer.StartAsync(options, Cancellation);
-        await server.Client.PutAsync("key", "value", cancellationToken: Cancellation);
+            resolvedFromSilo = true;
+            return new KeyRangeOptions();
+        }));
+        await server.Services.CreateInProcessClient().PutAsync("key", "value", cancellationToken: Cancellation);
         Assert.False(resolvedFromSilo);
     }
 

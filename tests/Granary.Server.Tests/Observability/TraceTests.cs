@@ -246,7 +246,7 @@ public sealed class TraceTests
     }
 
     [Fact]
-    public async Task A_put_within_the_process_is_traced_and_continues_the_span_of_its_caller_or_grain()
+    public async Task A_put_within_the_process_is_traced_and_continues_the_span_of_its_caller()
     {
         await using var receiver = await Start();
         var settings = new Dictionary<string, string>
@@ -259,12 +259,8 @@ public sealed class TraceTests
             ["distributed-tracing-address"] = receiver.Address,
             ["distributed-tracing-sampling-rate"] = "1000000",
         };
-        await using var host = await GranaryHost.StartAsync(
-            settings,
-            static silo => silo.AddGranaryClient().AddActivityPropagation().Services
-                .ConfigureOpenTelemetryTracerProvider(static tracing => tracing.AddSource("Microsoft.Orleans.Application")),
-            Cancellation);
-        var client = host.Services.GetRequiredService<IGranaryClient>();
+        await using var host = await GranaryHost.StartAsync(settings, Cancellation);
+        var client = host.Services.CreateInProcessClient();
         await client.PutAsync("k", "v", cancellationToken: Cancellation);
         await Eventually.Holds(
             "it has a trace of its own",
@@ -276,15 +272,6 @@ public sealed class TraceTests
         await client.PutAsync("k", "v", cancellationToken: Cancellation);
         Assert.Equal(caller.SpanId.ToString(), Convert.ToHexStringLower((await receiver.Await(caller.TraceId, Put)).ParentSpanId.Span));
         await receiver.Await(caller.TraceId, "commit");
-
-        const string Next = "ICounterGrain/Next";
-        await receiver.AssertTree(
-            async headers =>
-            {
-                using var request = new Activity("request").SetParentId(headers.GetValue("traceparent")!).Start();
-                await host.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("counter").Next();
-            },
-            [$"{Next} < client", $"{Next} < {Next}", $"{Range} < {Next}", $"evaluate < {Range}", $"{Put} < {Next}", .. Write(Put)]);
     }
 
     [Fact]

@@ -1,12 +1,10 @@
 using System.Diagnostics;
 using System.Net;
-using System.Net.Sockets;
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Orleans.Client;
 using Granary.Protos;
 using Granary.Server.Tests.Observability;
-using Granary.Testing;
 using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -26,15 +24,16 @@ public sealed class GrainCallTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_client_calls_the_grains_of_the_application_and_the_store()
+    public async Task A_client_calls_the_store_and_no_grain_of_the_program_that_embeds_it()
     {
-        await using var server = await Start(static options => options.ConfigureSilo = static silo => silo.AddGranaryClient());
+        await using var server = await Start();
         await using var client = await Connect();
-        Assert.Equal(1, await client.Grains.GetGrain<ICounterGrain>("count").Next());
+        var refused = Assert.Throws<ArgumentException>(() => client.Grains.GetGrain<ICounterGrain>("count"));
+        Assert.Contains("Could not find an implementation", refused.Message, StringComparison.Ordinal);
 
         // The server could not deserialize this value.
         RequestContext.Set("local", new UriBuilder());
-        Assert.Equal("1", (await client.Store.GetAsync("count", Cancellation))?.Value.ToString());
+        Assert.Equal(2, (await client.Store.PutAsync("count", "1", cancellationToken: Cancellation)).Revision);
         RequestContext.Clear();
     }
 
@@ -65,10 +64,7 @@ public sealed class GrainCallTests
     public async Task A_deadline_or_a_cancellation_ends_the_call_on_the_server(StatusCode expected)
     {
         var held = new HeldGrants();
-
-        // An application's filter does not see the store's own calls, so this replaces the whole list of filters.
-        IEnumerable<IIncomingGrainCallFilter> filters = [held];
-        await using var server = await Start(options => options.ConfigureSilo = silo => silo.Services.AddSingleton(filters));
+        await using var server = await Start(silo => silo.AddIncomingGrainCallFilter(held));
         await using var client = await Connect(options => options.CallTimeout = expected == StatusCode.Cancelled ? Generous : TimeSpan.FromSeconds(3));
         using var cancel = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var grant = client.Store.GrantLeaseAsync(TimeSpan.FromMinutes(1), cancel.Token);
@@ -91,11 +87,8 @@ public sealed class GrainCallTests
     public async Task The_span_of_the_server_continues_the_trace_of_the_client()
     {
         await using var receiver = await TraceReceiver.Start();
-        await using var server = await Start(options =>
-        {
-            options.Settings["enable-distributed-tracing"] = "true";
-            options.Settings["distributed-tracing-address"] = receiver.Address;
-        });
+        await using var server = await Start(
+            configure: null, ("enable-distributed-tracing", "true"), ("distributed-tracing-address", receiver.Address));
         await using var client = await Connect();
         using var caller = new Activity("caller") { ActivityTraceFlags = ActivityTraceFlags.Recorded }.Start();
         await client.Store.PutAsync("key", "value", cancellationToken: Cancellation);
@@ -109,7 +102,7 @@ public sealed class GrainCallTests
     {
         // Grain timers use the silo's clock.
         var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
-        await using var server = await Start(options => options.ConfigureSilo = silo => silo.Services.AddSingleton<TimeProvider>(time));
+        await using var server = await Start(silo => silo.Services.AddSingleton<TimeProvider>(time));
         await using var client = await Connect();
         await client.Store.PutAsync("key", "1", cancellationToken: Cancellation);
         await client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation).FirstAsync(Cancellation);
@@ -138,8 +131,8 @@ public sealed class GrainCallTests
     [Fact]
     public async Task A_response_that_does_not_fit_into_a_message_is_an_error_with_a_remedy()
     {
-        await using var server = await Start(static options =>
-            options.ConfigureSilo = static silo => silo.Configure<SiloMessagingOptions>(static messaging => messaging.MaxMessageBodySize = 1 << 20));
+        await using var server = await Start(
+            static silo => silo.Configure<SiloMessagingOptions>(static messaging => messaging.MaxMessageBodySize = 1 << 20));
         await using var client = await Connect();
         await client.Store.PutAsync("a", new byte[600_000], cancellationToken: Cancellation);
         await client.Store.PutAsync("b", new byte[600_000], cancellationToken: Cancellation);
@@ -196,7 +189,7 @@ public sealed class GrainCallTests
     public async Task Calls_are_served_only_after_the_server_has_started()
     {
         var held = new HeldStart();
-        var starting = Start(options => options.ConfigureSilo = silo => silo.Services.AddHostedService(_ => held));
+        var starting = Start(silo => silo.Services.AddHostedService(_ => held));
         await held.Arrived.Task.WaitAsync(Generous, Cancellation);
         await using var client = await Connect(static options => options.CallTimeout = Generous);
         var put = client.Store.PutAsync("key", "value", cancellationToken: Cancellation);
@@ -208,34 +201,15 @@ public sealed class GrainCallTests
         Assert.Equal(2, (await put).Revision);
     }
 
-    [Fact]
-    public async Task The_endpoints_of_an_embedding_application_open_no_gateway()
-    {
-        await using var server = await GranaryTestServer.StartAsync(
-            new GranaryTestServerOptions
-            {
-                ConfigureSilo = silo => silo.ConfigureEndpoints(IPAddress.Loopback, LoopbackPorts.Take(), _gateway.Port),
-            },
-            Cancellation);
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        Assert.Equal(
-            SocketError.ConnectionRefused,
-            (await Assert.ThrowsAsync<SocketException>(() => socket.ConnectAsync(_gateway, Cancellation).AsTask())).SocketErrorCode);
-    }
-
-    private static async Task<bool> HasWatchers(GranaryTestServer server, int count)
+    private static async Task<bool> HasWatchers(GranaryHost server, int count)
     {
         using var http = new HttpClient();
-        var metrics = await http.GetStringAsync(new Uri($"{server.Endpoint}/metrics"), Cancellation);
+        var metrics = await http.GetStringAsync(new Uri($"{server.HttpUrls[0]}/metrics"), Cancellation);
         return metrics.Split('\n').Any(line => line.Split(' ') is [var name, var value, ..] && name.Split('{')[0] == "etcd_debugging_mvcc_watcher_total" && value == $"{count}");
     }
 
-    private Task<GranaryTestServer> Start(Action<GranaryTestServerOptions>? configure = null)
-    {
-        var options = new GranaryTestServerOptions { Settings = { ["listen-orleans-url"] = $"http://{_gateway}" } };
-        configure?.Invoke(options);
-        return GranaryTestServer.StartAsync(options, Cancellation);
-    }
+    private Task<GranaryHost> Start(Action<ISiloBuilder>? configure = null, params (string Name, string Value)[] settings) =>
+        MemoryHost.Start(configure, [("listen-orleans-url", $"http://{_gateway}"), .. settings]);
 
     private Task<OrleansClientHost> Connect(Action<GrainCallClientOptions>? configure = null) =>
         OrleansClientHost.Connect([_gateway], "granary", client => client.AddGranaryClient(configure));

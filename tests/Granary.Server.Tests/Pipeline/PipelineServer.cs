@@ -44,12 +44,12 @@ internal sealed class PipelineServer : IAsyncDisposable
             ["audit-log"] = server._auditLog,
             ["quota-backend-bytes"] = $"{QuotaBytes}",
         };
-        server._host = await GranaryHost.StartAsync(settings, Configure, Cancellation);
+        server._host = await GranaryHost.Start(settings, Configure, Cancellation);
         return server;
 
         void Configure(ISiloBuilder silo)
         {
-            var store = ScriptedLeadership.AddTo(silo.AddGranaryClient());
+            var store = ScriptedLeadership.AddTo(silo);
             configure?.Invoke(store);
         }
     }
@@ -106,7 +106,7 @@ internal sealed class PipelineServer : IAsyncDisposable
     {
         using var ended = new CancellationTokenSource(timeout ?? Timeout.InfiniteTimeSpan);
         using var call = new InProcessCall(
-            PutPath, CallOrigin.InProcess(userName: null) with { Caller = Caller.Anonymous }, requiresLeader, ended.Token,
+            PutPath, new CallOrigin(Caller.Anonymous, "in-cluster"), requiresLeader, ended.Token,
             CancellationToken.None);
         await Services.GetRequiredService<InProcessAdapter>().Call(request, call);
     }

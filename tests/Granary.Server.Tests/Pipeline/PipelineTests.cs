@@ -112,7 +112,7 @@ public sealed class PipelineTests
 
     private static async Task EnableAuthentication(PipelineServer server)
     {
-        var administration = server.Services.GetRequiredService<IGranaryClient>().Administration;
+        var administration = server.Services.CreateInProcessClient().Administration;
         await administration.AddRoleAsync("root", Cancellation);
         await administration.AddUserAsync("root", "secret", Cancellation);
         await administration.GrantRoleAsync("root", "root", Cancellation);

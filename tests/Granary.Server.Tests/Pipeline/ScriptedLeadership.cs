@@ -30,7 +30,6 @@ internal sealed class ScriptedLeadership(ILeadership real) : ILeadership
     public static StoreHost AddTo(ISiloBuilder silo)
     {
         var store = (StoreHost)silo.Services.Single(static service => service.ServiceType == typeof(StoreHost)).ImplementationInstance!;
-        Assert.True(SpinWait.SpinUntil(() => store.IsOpen, Generous));
         var scripted = new ScriptedLeadership(store.Storage!.Leadership);
         store.Registrations.AddSingleton<ILeadership>(scripted);
         silo.Services.AddSingleton<ILeadership>(scripted);

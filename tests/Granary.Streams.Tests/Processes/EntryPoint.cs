@@ -1,10 +1,10 @@
-using Granary.Server;
+using Granary.TestSupport;
 using Xunit.MicrosoftTestingPlatform;
 
 namespace Granary.Streams.Tests.Processes;
 
 /// <summary>
-/// Runs the tests. With <c>serve</c>, it is a server that hosts this assembly's grains and that a test can kill. With <c>fixture</c>, it
+/// Runs the tests. With <c>serve</c>, it is an application with this assembly's grains, which a test can kill. With <c>fixture</c>, it
 /// writes a <see cref="SubscriptionsFixture"/>.
 /// </summary>
 internal static class EntryPoint
@@ -13,7 +13,7 @@ internal static class EntryPoint
 
     public static Task<int> Main(string[] args) => args switch
     {
-        ["serve", ..] => GranaryHost.RunAsync(args, static silo => silo.AddGranaryClient().AddGranaryDurableSubscriptions(
+        ["serve", .. var flags] => FlaggedApplication.Serve(flags, static silo => silo.AddGranaryDurableSubscriptions(
             static options => options.CheckpointInterval = TimeSpan.FromMilliseconds(200))),
         ["fixture", var commit, var program] => SubscriptionsFixture.Write(commit, program),
         _ => TestPlatformTestFramework.RunAsync(args, SelfRegisteredExtensions.AddSelfRegisteredExtensions),

@@ -1,6 +1,6 @@
 using System.Net;
-using System.Text.RegularExpressions;
 using Granary.Client;
+using Granary.Orleans.Client;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
@@ -9,7 +9,7 @@ using Orleans.Streams;
 namespace Granary.Streams.Tests.Processes;
 
 /// <summary>Streams on real servers, which are killed.</summary>
-public sealed partial class ServerProcessTests
+public sealed class ServerProcessTests
 {
     private const string Prefix = "events/implicit/";
 
@@ -78,7 +78,7 @@ public sealed partial class ServerProcessTests
         var recorder = new Recorder();
         await StreamOf(client).SubscribeAsync(recorder);
         string[] grains = ["implicit", .. Enumerable.Range(0, 12).Select(static i => $"explicit-{i}")];
-        await Task.WhenAll(grains[1..].Select(grain => client.Grains.GetGrain<IJournalGrain>(grain).Subscribe(Prefix)));
+        await JournalClient.Subscribe(group.Servers[0].Address, grains[1..], Prefix);
 
         await Write(store, 20);
         await (await group.AwaitLeader(Generous, Cancellation)).Kill(Cancellation);
@@ -167,8 +167,8 @@ public sealed partial class ServerProcessTests
 
     private static async Task<string> ClusterIdOf(MemberGroup group)
     {
-        await Recorder.Until("the cluster ID is logged", () => ClusterId().IsMatch(group.Logs));
-        return ClusterId().Match(group.Logs).Groups[1].Value;
+        using var http = new HttpClient();
+        return await OrleansClusterId.DiscoverAsync(http, [new Uri(group.Servers[0].Address)], Cancellation);
     }
 
     private static IPEndPoint NewGateway() => new(IPAddress.Loopback, LoopbackPorts.Take());
@@ -181,7 +181,4 @@ public sealed partial class ServerProcessTests
 
     private static IAsyncStream<Commit> StreamOf(OrleansClientHost client) =>
         client.Cluster.GetStreamProvider(CommitStream.ProviderName).GetStream<Commit>(CommitStream.OfPrefix(Prefix));
-
-    [GeneratedRegex(@"with cluster ID ([\w-]+)")]
-    private static partial Regex ClusterId();
 }

@@ -1,4 +1,3 @@
-using System.Net;
 using Granary.Client;
 using Granary.TestSupport;
 using Granary.Upgrade.Fixtures;
@@ -23,16 +22,11 @@ internal static class SubscriptionsFixture
     {
         using var deadline = new CancellationTokenSource(TimeSpan.FromMinutes(5));
         var stop = deadline.Token;
-        var gateway = new IPEndPoint(IPAddress.Loopback, LoopbackPorts.Take());
-        await using var server = TestSupport.Server.NotStarted(Product.Granary, $"--listen-orleans-url=http://{gateway}");
+        await using var server = TestSupport.Server.NotStarted(Product.Granary);
         server.Program = program;
         await server.StartAgain(stop);
         await using var store = new GranaryClient(server.Address);
-        await using (var client = await OrleansClientHost.Connect([gateway], "granary", static _ => { }))
-        {
-            await Task.WhenAll(Grains[1..].Select(grain => client.Grains.GetGrain<IJournalGrain>(grain).Subscribe(Prefix)));
-        }
-
+        await JournalClient.Subscribe(server.Address, Grains[1..], Prefix);
         await PutAll(Acknowledged);
         await AwaitDelivery(store, Acknowledged[^1], stop);
         await store.PutAsync("failing", "", cancellationToken: stop);

@@ -4,6 +4,7 @@ using Granary.Client;
 using Granary.Grains.Hosting;
 using Granary.Orleans.Streams.Implicit;
 using Granary.Streams.Delivery;
+using Granary.Streams.Hosting;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Granary.Streams.Tests.Processes;
@@ -11,6 +12,7 @@ using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
+using Orleans.Metadata;
 using Orleans.Streams;
 using Orleans.TestingHost;
 
@@ -92,16 +94,17 @@ public abstract class SiloTest(Product? separate = null) : IAsyncLifetime
                 silo.Services.AddSingleton(Local.Replicas[Interlocked.Increment(ref _started) % Local.Replicas.Length]);
                 silo.Services.AddSingleton<IStreamStore>(Local).AddGranarySerialization();
                 silo.AddGranaryStreams();
+                if (!IsPlain)
+                {
+                    AddAgent(silo);
+                }
             }
 
+            silo.Configure<DurableSubscriptionOptions>(static options => options.CheckpointInterval = TimeSpan.FromMilliseconds(20));
+            silo.Configure(configure ?? (static _ => { }));
             if (IsPlain)
             {
                 RemoveImplicitSubscribers(silo);
-            }
-            else
-            {
-                silo.AddGranaryDurableSubscriptions(static options => options.CheckpointInterval = TimeSpan.FromMilliseconds(20));
-                silo.Configure(configure ?? (static _ => { }));
             }
         });
         _cluster = builder.Build();
@@ -144,4 +147,10 @@ public abstract class SiloTest(Product? separate = null) : IAsyncLifetime
             && all.TrueForAll(one => one.Next > revision)
             && all.Sum(static one => one.Lagging.Length) == lagging;
     });
+
+    // An application's silo gets these from the server of its process. Here one silo has both sides, on a replica that the test writes.
+    private static void AddAgent(ISiloBuilder silo) => silo.AddSubscribingGrains().Services
+        .AddSingleton<IGrainPropertiesProvider, DeliveryProperties>()
+        .AddSingleton<CheckpointStore>().AddSingleton<DeliveryServices>().AddSingleton<DeliveryAgent>()
+        .AddHostedService(static provider => provider.GetRequiredService<DeliveryAgent>());
 }

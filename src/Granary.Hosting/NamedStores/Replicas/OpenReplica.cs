@@ -123,7 +123,7 @@ internal sealed class OpenReplica : IAsyncDisposable
         services.AddSingleton(Process.GetRequiredService<LeaderConnection>().ForStore(_lifetime.ApplicationStopped));
         services.AddSingleton<ClusterMembers>().AddSingleton<IMembers>(
             provider => new NamedStoreMembers(provider.GetRequiredService<ClusterMembers>(), _environment.Catalog, Options.Named!.Id));
-        services.AddGranaryMetrics(_context.Diagnostics.Meters, hasApplication: false);
+        services.AddGranaryMetrics(_context.Diagnostics.Meters);
         HttpComposition.AddTo(services, Options);
 
         _store.Build(Process);

@@ -1,8 +1,9 @@
-using Granary.Streams.Subscribers;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Runtime;
 
-namespace Granary.Orleans.Server.KeyStreams;
+namespace Granary.Streams.Subscribers;
 
-/// <summary>Provides the streams of keys to the grains and services of an application that has a silo of its own.</summary>
+/// <summary>Provides the streams of keys to the grains and services of an application.</summary>
 internal sealed class GrainKeyStreams(IServiceProvider services) : KeyStreamProvider(services)
 {
     public override ISubscriber CurrentSubscriber(StreamId stream)
