@@ -56,7 +56,7 @@ public static class GranarySiloExtensions
         GrainSeparation.KeepApplication(silo);
         Observability.AddTo(silo);
         RelayComposition.AddTo(services);
-        KeyStreamComposition.AddTo(silo);
+        ReplicaDelivery.AddTo(services);
         return silo;
     }
 
@@ -79,7 +79,7 @@ public static class GranarySiloExtensions
             silo.AddGranaryGrainStorage(name);
         }
 
-        silo.AddGranaryQueueStreams(GranaryQueueStreams.ProviderName).AddGranaryImplicitSubscriptions();
+        silo.AddGranaryQueueStreams(GranaryQueueStreams.ProviderName).AddGranaryDurableSubscriptions();
     }
 
     private static bool Has<T>(this IServiceCollection services, string? name = null) =>

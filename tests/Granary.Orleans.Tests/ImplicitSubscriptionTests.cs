@@ -1,5 +1,8 @@
 using System.Net;
-using Granary.Orleans.Streams.Implicit;
+using System.Text;
+using System.Text.Json;
+using Granary.Streams;
+using Granary.Streams.Registry;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -10,35 +13,38 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>A grain that was never called is notified of changes to its keys, across silo failures.</summary>
+/// <summary>With only the providers, a grain that was never called is notified of changes to its keys, across silo failures.</summary>
 public sealed class ImplicitSubscriptionTests(BothServers servers)
 {
     private readonly string _service = Guid.NewGuid().ToString("N");
     private readonly string _name = Guid.NewGuid().ToString("N");
+
+    /// <summary>What a release with the removed attribute has stored.</summary>
+    public enum Progress
+    {
+        LastRevision,
+        Start,
+        Checkpoint,
+        Lagging,
+    }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task A_key_notifies_only_its_own_grain(Product product)
+    public async Task With_both_attributes_a_key_and_the_keys_below_it_notify_only_their_own_grain(Product product)
     {
         var server = servers.Of(product);
         await using var client = new GranaryClient(server.Address);
-        var before = await client.PutAsync(Key("/a"), "0", cancellationToken: Cancellation);
+        await Put(client, Key("/a"));
         using var silo = await Silo(server);
-        var first = (await client.Txn().Then(
-            Op.Put(Key("/a"), "1"), Op.Put(Key(), "1"), Op.Put(Key("0/a"), "1")).CommitAsync(Cancellation)).Revision;
-        foreach (var name in (string[])["", " /x", "\t", "\u2003/x", new string('n', 1_000_000)])
-        {
-            await client.PutAsync(ToldGrain.Prefix + name, "names no grain", cancellationToken: Cancellation);
-        }
+        string[] own = [await Put(client, Key("/a")), await Put(client, Key()), await Put(client, Key("/b/c"))];
+        var other = await Put(client, Key("0/a"));
 
-        var second = (await client.DeleteAsync(KeyRange.Prefix(Key("/")), cancellationToken: Cancellation)).Revision;
-        await Eventually.Holds("all changes arrive", async () => (await Notes(silo)).Count >= 3, Extended, Cancellation);
-        Assert.Equal([$"{first} {Key()}", $"{first} {Key("/a")} was 0", $"{second} -{Key("/a")} was 1"], (await Notes(silo)).OrderBy(static note => note.Length));
-        Assert.Equal([$"{first} {Key("0/a")}"], await Notes(silo, _name + "0"));
-        Assert.True(before.Revision < first);
+        await AssertNotes(silo, own);
+        await AssertNotes(silo, [other], _name + "0");
+        Assert.Empty(await Notes(silo, _name + "/a"));
         await silo.StopAsync(Cancellation);
     }
 
@@ -83,109 +89,44 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     }
 
     [Theory]
-    [InlineData(Product.Etcd)]
-    [InlineData(Product.Granary)]
-    public async Task The_current_state_is_delivered_after_a_compaction_while_no_silo_ran(Product product)
+    [InlineData(Product.Etcd, Progress.LastRevision)]
+    [InlineData(Product.Granary, Progress.LastRevision)]
+    [InlineData(Product.Granary, Progress.Start)]
+    [InlineData(Product.Granary, Progress.Checkpoint)]
+    [InlineData(Product.Granary, Progress.Lagging)]
+    public async Task The_first_start_continues_where_the_removed_attribute_has_stopped(Product product, Progress progress)
     {
         await using var server = await Server.Start(product, Cancellation);
         await using var client = new GranaryClient(server.Address);
-        using (var silo = await Silo(server))
+        var pending = await WritePredecessor(client, progress);
+
+        using var silo = await Silo(server);
+
+        await AssertNotes(silo, pending);
+        await silo.StopAsync(Cancellation);
+    }
+
+    [Theory]
+    [InlineData(Progress.LastRevision, CommitStream.KeysUnder)]
+    [InlineData(Progress.Checkpoint, CommitStream.PrefixesUnder)]
+    public async Task A_successor_of_the_removed_attribute_needs_both_attributes_for_its_first_start(Progress progress, string only)
+    {
+        await using var server = await Server.Start(Product.Granary, Cancellation);
+        await using var client = new GranaryClient(server.Address);
+        var pending = await WritePredecessor(client, progress);
+
+        var refused = await Assert.ThrowsAsync<OrleansConfigurationException>(() => Silo(server, only));
+        Assert.Contains("CommitStream.PrefixesUnder + \"told/\"", refused.Message, StringComparison.Ordinal);
+
+        using (var both = await Silo(server))
         {
-            await silo.StopAsync(Cancellation);
+            await AssertNotes(both, pending);
+            await both.StopAsync(Cancellation);
         }
 
-        await client.PutAsync(Key("/a"), "1", cancellationToken: Cancellation);
-        await client.PutAsync(Key("/b"), "1", cancellationToken: Cancellation);
-        await client.DeleteAsync(Key("/b"), cancellationToken: Cancellation);
-
-        // More changes than one delivery holds, in an order other than key order.
-        var now = 0L;
-        var expected = new List<string>();
-        for (var i = 1300; i > 0; i--)
-        {
-            now = (await client.PutAsync(Key($"/{i:0000}"), "1", cancellationToken: Cancellation)).Revision;
-            expected.Add($"{now} now {Key($"/{i:0000}")}");
-        }
-
-        now = (await client.PutAsync(Key("/a"), "2", cancellationToken: Cancellation)).Revision;
-        expected.Add($"{now} now {Key("/a")}");
-        await client.CompactAsync(now, cancellationToken: Cancellation);
-        using var later = await Silo(server);
-        await Eventually.Holds("the changes arrive", async () => (await Notes(later)).Count >= expected.Count, Extended, Cancellation);
-        Assert.Equal(expected, await Notes(later));
-        var next = (await client.PutAsync(Key("/a"), "3", cancellationToken: Cancellation)).Revision;
-        await Eventually.Holds("it resumes", async () => (await Notes(later))[^1] == $"{next} {Key("/a")} was 2", Extended, Cancellation);
+        using var later = await Silo(server, only);
+        await AssertNotes(later, [.. pending, await Put(client, only == CommitStream.KeysUnder ? Key() : Key("/c"))]);
         await later.StopAsync(Cancellation);
-    }
-
-    [Fact]
-    public async Task Integer_and_Guid_grain_keys_are_parsed_and_other_names_are_skipped()
-    {
-        var server = servers.Of(Product.Granary);
-        await using var client = new GranaryClient(server.Address);
-        using var silo = await Silo(server);
-        foreach (var (prefix, id) in new[] { ("numbered/", "17"), ("numbered/", "-3"), ("guid/", $"{Guid.NewGuid()}") })
-        {
-            var reply = _name + id;
-            await client.PutAsync($"{prefix}{id}/state", reply, cancellationToken: Cancellation);
-            await client.PutAsync($"{prefix}other", reply, cancellationToken: Cancellation);
-            await Eventually.Holds(
-                "it replies", async () => await client.GetAsync(reply, Cancellation) is not null, Generous, Cancellation);
-            Assert.Equal(id, (await client.GetAsync(reply, Cancellation))!.Value.ToString());
-        }
-
-        await silo.StopAsync(Cancellation);
-    }
-
-    [Fact]
-    public async Task The_first_start_continues_at_the_checkpoint_of_an_earlier_release()
-    {
-        var server = servers.Of(Product.Granary);
-        await using var client = new GranaryClient(server.Address);
-        var delivered = (await client.PutAsync(Key("/a"), "", cancellationToken: Cancellation)).Revision;
-        await client.PutAsync($"orleans/{_service}/subscriptions/told/told%2F", $"{delivered}", cancellationToken: Cancellation);
-        var pending = (await client.PutAsync(Key("/b"), "", cancellationToken: Cancellation)).Revision;
-
-        using var silo = await Silo(server);
-
-        await Eventually.Holds("a change arrives", async () => (await Notes(silo)).Count > 0, Generous, Cancellation);
-        Assert.Equal([$"{pending} {Key("/b")}"], await Notes(silo));
-        await silo.StopAsync(Cancellation);
-    }
-
-    [Fact]
-    public async Task A_failing_grain_delays_no_other()
-    {
-        var server = servers.Of(Product.Granary);
-        await using var client = new GranaryClient(server.Address);
-        using var silo = await Silo(server);
-        await Grain(silo).Refuse(int.MaxValue);
-        var refused = (await client.PutAsync(Key(), "", cancellationToken: Cancellation)).Revision;
-        await client.PutAsync(Key("-other"), "", cancellationToken: Cancellation);
-
-        await Eventually.Holds("the other has it", async () => (await Notes(silo, $"{_name}-other")).Count > 0, Generous, Cancellation);
-
-        await Grain(silo).Refuse(0);
-        await Eventually.Holds("it is repeated", async () => (await Notes(silo)).Count > 0, Generous, Cancellation);
-        Assert.Equal([$"{refused} {Key()}"], await Notes(silo));
-        await silo.StopAsync(Cancellation);
-    }
-
-    [Fact]
-    public async Task A_large_revision_arrives_in_one_call_also_after_a_failure()
-    {
-        var server = servers.Of(Product.Granary);
-        await using var client = new GranaryClient(server.Address);
-        var keys = Enumerable.Range(0, 30).Select(i => Key($"/{i:00}")).ToList();
-        await Task.WhenAll(keys.Select(key => client.PutAsync(key, new string('v', 100_000), cancellationToken: Cancellation)));
-        using var silo = await Silo(server);
-        await Grain(silo).Refuse(1);
-
-        await client.DeleteAsync(KeyRange.Prefix(Key("/")), cancellationToken: Cancellation);
-
-        await Eventually.Holds("it arrives", async () => (await Grain(silo).CallSizes()).Count > 0, Generous, Cancellation);
-        Assert.Equal([keys.Count], await Grain(silo).CallSizes());
-        await silo.StopAsync(Cancellation);
     }
 
     [Fact]
@@ -200,33 +141,6 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
 
         Assert.Equal(SiloStatus.Active, host.Services.GetRequiredService<ISiloStatusOracle>().CurrentStatus);
         await host.StopAsync(Cancellation);
-    }
-
-    [Fact]
-    public async Task The_current_state_is_delivered_after_the_store_was_replaced()
-    {
-        await using var first = await Server.Start(Product.Granary, Cancellation);
-        await using var second = await Server.Start(Product.Granary, Cancellation);
-        await using var proxy = TcpProxy.To(first);
-        var builder = Builder(first);
-        builder.Services.PostConfigure<GranaryClientOptions>(options => options.Endpoints[0] = $"http://{proxy.Endpoint}");
-        using var silo = builder.Build();
-        await silo.StartAsync(Cancellation);
-
-        // A delivery shows that the watch exists.
-        await using var source = new GranaryClient(first.Address);
-        await source.PutAsync($"{ToldGrain.Prefix}other", "", cancellationToken: Cancellation);
-        await Eventually.Holds("it is delivered", async () => (await Notes(silo, "other")).Count > 0, Generous, Cancellation);
-
-        await using var target = new GranaryClient(second.Address);
-        var copies = await source.EnumerateAsync(KeyRange.Prefix("orleans/"), cancellationToken: Cancellation)
-            .Select(static stored => Op.Put(stored.Key, stored.Value)).ToListAsync(Cancellation);
-        await target.Txn().Then([.. copies, Op.Put(Key(), "")]).CommitAsync(Cancellation);
-        proxy.Target = new Uri(second.Address).Port;
-        proxy.CloseOpenConnections();
-        await Eventually.Holds("the state is delivered", async () => (await Notes(silo)).Count > 0, Generous, Cancellation);
-        Assert.Equal(["reset", $"2 now {Key()}"], (await Notes(silo)).Take(2));
-        await silo.StopAsync(Cancellation);
     }
 
     [Fact]
@@ -245,18 +159,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
             Assert.Equal(warnings, log.CountOf(Warning));
         }
 
-        _ = ChangesBinding.Of(typeof(OfAll), GrainType.Create("all"), silo.Services).Single();
-        Assert.Equal(2, log.CountOf(Warning));
         await silo.StopAsync(Cancellation);
-    }
-
-    [Fact]
-    public void Invalid_implicit_subscriptions_are_reported_at_the_start()
-    {
-        using var silo = Builder(servers.Of(Product.Granary)).Build();
-        var refused = Assert.Throws<InvalidOperationException>(
-            () => ChangesBinding.Of(typeof(NoSubscriber), GrainType.Create("none"), silo.Services).ToList());
-        Assert.Contains(nameof(IGranarySubscriber), refused.Message, StringComparison.Ordinal);
     }
 
     private string Key(string rest = "") => ToldGrain.Prefix + _name + rest;
@@ -265,11 +168,75 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
 
     private IToldGrain Grain(IHost silo, string? name = null) => silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IToldGrain>(name ?? _name);
 
-    private async Task<IHost> Silo(Server server)
+    private static async Task<string> Put(GranaryClient client, string key) =>
+        $"{(await client.PutAsync(key, "", cancellationToken: Cancellation)).Revision} {key}";
+
+    // A grain's two streams are independent of each other, and a restart can repeat a change.
+    private async Task AssertNotes(IHost silo, string[] expected, string? name = null)
     {
-        var host = Builder(server).Build();
-        await host.StartAsync(Cancellation);
-        return host;
+        await Eventually.Holds("the changes arrive", async () => !expected.Except(await Notes(silo, name)).Any(), Generous, Cancellation);
+        Assert.Equal(expected.Order(), (await Notes(silo, name)).Distinct().Order());
+    }
+
+    // Stores what a release with the attribute has left, and returns the changes that it has not delivered.
+    private async Task<string[]> WritePredecessor(GranaryClient client, Progress progress)
+    {
+        const string Root = "orleans/granary/streams/";
+        const string Source = "told/granary-changes-under%3Atold%2F";
+        await client.PutAsync(Root + "service", _service, cancellationToken: Cancellation);
+        if (progress is Progress.Checkpoint or Progress.Lagging)
+        {
+            await Put(client, Root + "implicit/" + Source);
+        }
+
+        await Put(client, Key());
+        var delivered = (await client.PutAsync(Key("/a"), "", cancellationToken: Cancellation)).Revision;
+        if (progress == Progress.Start)
+        {
+            await Put(client, Root + "implicit/" + Source);
+        }
+
+        string[] pending = [await Put(client, Key("/b")), await Put(client, Key())];
+        var name = Encoding.UTF8.GetBytes(_name);
+        var next = (await client.GetStatusAsync(Cancellation)).Revision + 1;
+        var checkpoint = progress == Progress.Lagging
+            ? new Checkpoint(next, next, [new(name, delivered + 1)])
+            : new Checkpoint(delivered + 1, delivered + 1, []);
+        if (progress == Progress.LastRevision)
+        {
+            await client.PutAsync($"orleans/{_service}/subscriptions/told/told%2F", $"{delivered}", cancellationToken: Cancellation);
+        }
+        else if (progress != Progress.Start)
+        {
+            var json = JsonSerializer.Serialize(checkpoint, RegistryJson.Default.Checkpoint);
+            await client.PutAsync($"{Root}checkpoints/{Source}/{PartitionId.IndexOf(name)}", json, cancellationToken: Cancellation);
+        }
+
+        return pending;
+    }
+
+    /// <param name="server">The store.</param>
+    /// <param name="only">The kind of the one attribute that the grain class keeps; null for both.</param>
+    private async Task<IHost> Silo(Server server, string? only = null)
+    {
+        var builder = Builder(server);
+        if (only is not null)
+        {
+            builder.Services.AddSingleton(services => new ImplicitBindings([.. ImplicitBindings.OfSilo(services).All
+                .Where(binding => binding.Namespace == only + ToldGrain.Prefix).Select(static one => one with { IsPaired = false })]));
+        }
+
+        var host = builder.Build();
+        try
+        {
+            await host.StartAsync(Cancellation);
+            return host;
+        }
+        catch
+        {
+            host.Dispose();
+            throw;
+        }
     }
 
     private HostApplicationBuilder Builder(Server server)
@@ -280,19 +247,9 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         builder.UseOrleans(silo => silo
             .UseGranaryClustering()
             .AddGranaryGrainStorageAsDefault()
-            .AddGranaryImplicitSubscriptions()
+            .AddGranaryDurableSubscriptions()
             .Configure<ClusterOptions>(options => (options.ClusterId, options.ServiceId) = (_service, _service))
             .ConfigureEndpoints(IPAddress.Loopback, LoopbackPorts.Take(), LoopbackPorts.Take()));
         return builder;
-    }
-
-    [ImplicitGranarySubscription("a/")]
-    private sealed class NoSubscriber;
-
-    // Abstract, so that Orleans does not discover it.
-    [ImplicitGranarySubscription("")]
-    private abstract class OfAll : IGranarySubscriber
-    {
-        public Task OnChangesAsync(GranaryChanges changes) => Task.CompletedTask;
     }
 }

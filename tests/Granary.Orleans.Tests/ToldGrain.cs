@@ -1,18 +1,32 @@
+using Granary.Streams;
 using Orleans;
 using Orleans.Runtime;
+using Orleans.Streams;
+using Orleans.Streams.Core;
 
 namespace Granary.Orleans.Tests;
 
 /// <summary>Records the changes to its keys, without ever being called.</summary>
-[ImplicitGranarySubscription(Prefix)]
-public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGrain.Told> told) : Grain, IToldGrain
+[ImplicitStreamSubscription(CommitStream.KeysUnder + Prefix)]
+[ImplicitStreamSubscription(CommitStream.PrefixesUnder + Prefix)]
+public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGrain.Told> told)
+    : Grain, IToldGrain, IStreamSubscriptionObserver
 {
     public const string Prefix = "told/";
 
-    private readonly List<int> _callSizes = [];
     private int _refusals;
 
-    public async Task OnChangesAsync(GranaryChanges changes)
+    public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) => handleFactory.Create<Commit>().ResumeAsync(Record);
+
+    public Task<List<string>> Notes() => Task.FromResult(told.State.Notes);
+
+    public Task Refuse(int times)
+    {
+        _refusals = times;
+        return Task.CompletedTask;
+    }
+
+    private async Task Record(Commit commit, StreamSequenceToken? token)
     {
         if (_refusals > 0)
         {
@@ -20,25 +34,8 @@ public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGra
             throw new InvalidOperationException("not now");
         }
 
-        _callSizes.Add(changes.Events.Count);
-        if (changes.IsAfterReset)
-        {
-            told.State.Notes.Add("reset");
-        }
-
-        told.State.Notes.AddRange(changes.Events.Select(change =>
-            $"{change.Revision} {(changes.MayHaveMissed ? "now " : "")}{(change.IsDeletion ? "-" : "")}{change.Key}{(change.Previous is { } before ? $" was {before.Value}" : "")}"));
+        told.State.Notes.AddRange(commit.Events.Select(change => $"{commit.Revision} {change.Kv.Key.ToStringUtf8()}"));
         await told.WriteStateAsync();
-    }
-
-    public Task<List<string>> Notes() => Task.FromResult(told.State.Notes);
-
-    public Task<List<int>> CallSizes() => Task.FromResult(_callSizes);
-
-    public Task Refuse(int times)
-    {
-        _refusals = times;
-        return Task.CompletedTask;
     }
 
     [GenerateSerializer]

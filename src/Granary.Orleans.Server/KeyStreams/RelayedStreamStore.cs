@@ -1,6 +1,6 @@
 using Granary.Client;
 using Granary.Orleans.Server.Relay;
-using Granary.Orleans.Streams.Implicit;
+using Granary.Orleans.Streams;
 using Granary.Replication;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;

@@ -1,5 +1,6 @@
+using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Server.Stores;
-using Granary.Orleans.Streams.Implicit;
+using Granary.Orleans.Streams;
 using Granary.Streams.Delivery;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
@@ -16,6 +17,13 @@ internal sealed partial class ReplicaDelivery(
 
     private readonly CancellationTokenSource _stopping = new();
     private Task _delivering = Task.CompletedTask;
+
+    public static void AddTo(IServiceCollection services) => services
+        .AddSingleton<ClientStreamStore, RelayedStreamStore>()
+        .AddSingleton<ReplicaDelivery>()
+        .AddSingleton(static all => all.GetRequiredService<Deployment>().Server is null
+            ? new DeliveryChoice(HasReplica: false, typeof(RemoteDelivery))
+            : new DeliveryChoice(HasReplica: true, typeof(ReplicaDelivery)));
 
     public void Participate(ISiloLifecycle lifecycle)
     {

@@ -6,7 +6,7 @@ using Granary.Orleans.Leases;
 using Granary.Orleans.Reminders;
 using Granary.Orleans.Storage;
 using Granary.Orleans.Streams;
-using Granary.Orleans.Streams.Implicit;
+using Granary.Streams;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
@@ -130,15 +130,15 @@ public static class GranaryHostingExtensions
     }
 
     /// <summary>
-    /// Delivers changes to the grain classes marked with <see cref="ImplicitGranarySubscriptionAttribute"/>, starting when a silo first
-    /// runs with the subscription. Each change is delivered in order and at least once, even if servers or silos fail. Changes made while
-    /// no silo is running are delivered when one starts.
+    /// Lets grains subscribe to keys and prefixes as Orleans streams (<see cref="CommitStream"/>). Each change is delivered in order and at
+    /// least once, also if it was made while no silo ran. <c>UseGranary()</c> includes this, so call it there only to set options.
     /// </summary>
-    public static ISiloBuilder AddGranaryImplicitSubscriptions(this ISiloBuilder builder)
+    public static ISiloBuilder AddGranaryDurableSubscriptions(
+        this ISiloBuilder builder, Action<DurableSubscriptionOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
         ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
-        ImplicitSubscriptions.AddTo(builder.Services);
-        return builder;
+        KeyStreamServices.AddTo(builder);
+        return builder.Configure(configure ?? (static _ => { }));
     }
 }

@@ -8,8 +8,7 @@ namespace Granary.Streams.Delivery;
 /// Announces in the silo's manifest which subscriptions it can deliver. Plain servers, earlier releases and earlier versions of the
 /// application lack these properties, so no partition is assigned to them.
 /// </summary>
-internal sealed class DeliveryProperties(ImplicitBindings bindings, bool hasReplica = true, bool hasExplicit = true)
-    : IGrainPropertiesProvider
+internal sealed class DeliveryProperties(ImplicitBindings bindings, bool hasReplica = true) : IGrainPropertiesProvider
 {
     // Earlier releases know only the first, and so agree that a silo without a replica gets no partition while they run.
     private const string FromReplica = "granary-streams:";
@@ -41,11 +40,7 @@ internal sealed class DeliveryProperties(ImplicitBindings bindings, bool hasRepl
     public void Populate(Type grainClass, GrainType grainType, Dictionary<string, string> properties)
     {
         var name = hasReplica ? FromReplica : FromClient;
-        if (hasExplicit)
-        {
-            properties[name] = "true";
-        }
-
+        properties[name] = "true";
         foreach (var binding in bindings.All.Where(binding => binding.Type == grainType))
         {
             properties[name + binding.Namespace] = "true";

@@ -33,9 +33,6 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
     /// <summary>The range of an implicit subscription, or null.</summary>
     public KeyRange? Within { get; init; }
 
-    /// <summary>Receives the batches instead of the grain's extension, unless it is null.</summary>
-    public ISubscriberAdapter? Adapter { get; init; }
-
     /// <summary>The failures at the first unacknowledged item; null if there are none.</summary>
     public DeliveryFailure? Failure => _failure;
 
@@ -135,7 +132,7 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
             Failures = _failure?.Count ?? 0,
             HandlerFailures = _failure?.HandlerCount ?? 0,
         };
-        var result = await (Adapter is null ? Send(batch, cancellationToken) : Adapt(Adapter, batch, cancellationToken));
+        var result = await Send(batch, cancellationToken);
         if (result.RewindTo > 0)
         {
             using var previous = _cursor;
@@ -187,19 +184,6 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
         var handlerCount = (_failure?.HandlerCount ?? 0) + (isOfHandler ? 1 : 0);
         _failure = new DeliveryFailure(suspects[0].Revision, suspects is [var only] ? only : null, count, handlerCount, error);
         services.Metrics.CountFailure(subscription.Grain.Type);
-    }
-
-    // After a gap, the delivery continues after the keys that the grain has received instead.
-    private static async Task<DeliveryResult> Adapt(ISubscriberAdapter adapter, StreamBatch batch, CancellationToken cancellationToken)
-    {
-        if (batch.Items[0] is { Commit: null } gap)
-        {
-            return DeliveryResult.Retry with { RewindTo = await adapter.DeliverCurrent(gap.IsReset, cancellationToken) + 1 };
-        }
-
-        var commits = batch.Items.Select(static item => item.Commit!).TakeWhile(static commit => commit is not null).ToList();
-        await adapter.Deliver(commits);
-        return DeliveryResult.Retry with { Completed = commits.Count };
     }
 
     // The timeout doubles each time that it expires. A slow grain that deactivates after each batch could otherwise never acknowledge one.

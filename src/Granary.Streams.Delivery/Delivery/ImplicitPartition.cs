@@ -137,7 +137,7 @@ internal sealed partial class ImplicitPartition : Partition
         }
 
         _services.Metrics.CountGap(Id.Type);
-        if (_binding.IsOfStreams && _services.Options.Value.OnImplicitGap is { } notify)
+        if (_services.Options.Value.OnImplicitGap is { } notify)
         {
             await notify(_binding.Namespace, gap.ToError());
         }
@@ -218,7 +218,6 @@ internal sealed partial class ImplicitPartition : Partition
             var delivery = new GrainDelivery(new Subscription(Subscription.Hash(id, stream), id, stream), cursor, _services)
             {
                 Within = _keys,
-                Adapter = _binding.CreateAdapter(id, ByteString.CopyFrom(grain.AsSpan())),
             };
             _deliveries.Add(grain, (delivery, until));
             delivery.Start(() =>

@@ -23,8 +23,11 @@ internal sealed class PartitionTable(PartitionOwnership ownership, CheckpointSto
     {
         foreach (var id in Enumerable.Range(0, PartitionId.Count).Select(binding.Partition))
         {
-            _known.Add(id, () => new ImplicitPartition(id, binding, checkpoints.Load(id) ?? new Checkpoint(start, start, []), services));
+            _known.Add(id, () => new ImplicitPartition(id, binding, CheckpointOf(id), services));
         }
+
+        Checkpoint CheckpointOf(PartitionId id) =>
+            checkpoints.Load(id) ?? checkpoints.Load(binding.Predecessor.Partition(id.Index)) ?? new Checkpoint(start, start, []);
     }
 
     /// <summary>Applies the change of an explicit subscription's key. Null removes the subscription.</summary>

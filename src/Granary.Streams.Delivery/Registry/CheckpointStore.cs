@@ -5,6 +5,7 @@ using Granary.Platform;
 using Granary.Protos;
 using Granary.Streams.Reading;
 using Microsoft.Extensions.Logging;
+using Orleans.Runtime;
 using static Granary.Streams.Registry.Operations;
 
 namespace Granary.Streams.Registry;
@@ -55,21 +56,30 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
 
     /// <summary>Returns the first revision of an implicit subscription: the one after the first call of this method on any silo.</summary>
     /// <remarks>A silo's start depends on it, so it waits for the store until the token is canceled.</remarks>
+    /// <exception cref="OrleansConfigurationException">It is new, and would deliver only some of its predecessor's keys.</exception>
     public async Task<long> StartOf(ImplicitBinding binding, CancellationToken cancellationToken)
     {
-        var key = Only(store.Keys.ImplicitStarts + binding.Partition(0).Source);
-        var earlier = binding.EarlierCheckpoint is { } name ? Only(name) : key;
+        var marker = MarkerOf(binding.Partition(0));
+        KeyRange[] keys = [marker, MarkerOf(binding.Predecessor.Partition(0)), Only(binding.Predecessor.DeliveredKey)];
         return await StartDelays.Retry<long, TimeoutException>(FindOrWrite, Report, TimeProvider.System, cancellationToken);
 
         async Task<long> FindOrWrite()
         {
-            if (source.Find(key) is { } known)
+            var found = source.Find(marker) is null ? await Execute([.. keys.Select(Get)]) : Array.ConvertAll(keys, source.Find);
+            var inherited = InheritedPosition(marker: found[1], delivered: found[2]);
+            if (found[0] is null && inherited is not null && !binding.IsPaired)
             {
-                return StartOf(known, source.Find(earlier));
+                throw binding.Predecessor.NeedsPair();
             }
 
-            var response = await store.Txn(new TxnRequest { Success = { Put(key, []), Get(key), Get(earlier) } }, cancellationToken);
-            return StartOf(response.Responses[1].ResponseRange.Kvs[0], response.Responses[2].ResponseRange.Kvs.SingleOrDefault());
+            var own = found[0] ?? (await Execute(Put(marker, []), Get(marker)))[1]!;
+            return Math.Min(own.CreateRevision, inherited ?? long.MaxValue) + 1;
+        }
+
+        async Task<KeyValue?[]> Execute(params RequestOp[] operations)
+        {
+            var response = await store.Txn(new TxnRequest { Success = { operations } }, cancellationToken);
+            return [.. response.Responses.Select(static one => one.ResponseRange?.Kvs.SingleOrDefault())];
         }
 
         bool Report(TimeoutException timeout)
@@ -79,11 +89,11 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
         }
     }
 
-    // An earlier release may still be delivering and advancing its checkpoint. That only makes both deliver the same changes.
-    private static long StartOf(KeyValue marker, KeyValue? earlier) =>
-        earlier is not null && long.TryParse(earlier.Value.Span, NumberStyles.None, CultureInfo.InvariantCulture, out var delivered)
-            ? Math.Min(delivered, marker.CreateRevision) + 1
-            : marker.CreateRevision + 1;
+    // A predecessor may still be delivering and advancing its position. That only makes both deliver the same changes.
+    private static long? InheritedPosition(KeyValue? marker, KeyValue? delivered) =>
+        delivered is not null && long.TryParse(delivered.Value.Span, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
+            ? Math.Min(revision, marker?.CreateRevision ?? revision)
+            : marker?.CreateRevision;
 
     private static bool IsValid(Checkpoint checkpoint, long writtenAt) =>
         checkpoint.Next > 0 && checkpoint.Next <= writtenAt && checkpoint.Lagging.All(static one => one is { Id.Length: > 0, Next: > 0 });
@@ -97,6 +107,8 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
             Success = { Delete(KeyOf(partition)) },
         },
     };
+
+    private KeyRange MarkerOf(PartitionId partition) => Only(store.Keys.ImplicitStarts + partition.Source);
 
     private KeyRange KeyOf(PartitionId partition) => Only(store.Keys.Checkpoints + partition);
 

@@ -7,21 +7,20 @@ namespace Granary.Streams.Registry;
 
 /// <summary>The implicit subscription of a grain type, which maps the keys under a prefix to grains and their streams.</summary>
 /// <param name="IsPerKey">Whether each grain subscribes to one key. Otherwise it subscribes to a prefix that ends in a slash.</param>
-internal record ImplicitBinding(GrainType Type, string Namespace, ByteString Prefix, bool IsPerKey, GrainKeyKind KeyKind)
+internal sealed record ImplicitBinding(GrainType Type, string Namespace, ByteString Prefix, bool IsPerKey, GrainKeyKind KeyKind)
 {
     // The pattern of Orleans' predicate for one exact namespace starts with this.
     private const string ExactMatch = "namespace:";
     private const byte Separator = (byte)'/';
 
-    /// <summary>Whether the grains subscribe to Orleans streams. Otherwise each delivery has an adapter.</summary>
-    public virtual bool IsOfStreams => true;
+    /// <summary>Whether the class subscribes to this prefix both by key and by path segment. Each key then goes to one grain.</summary>
+    public bool IsPaired { get; init; }
 
-    /// <summary>The key in which an earlier release has stored the last revision that it delivered, or null.</summary>
-    public virtual string? EarlierCheckpoint => null;
+    public required PredecessorSubscription Predecessor { get; init; }
 
     /// <summary>Returns the bindings that a grain class declares.</summary>
     /// <exception cref="InvalidOperationException">Keys cannot be mapped to grains of the class.</exception>
-    public static IEnumerable<ImplicitBinding> Of(Type grainClass, GrainType type)
+    public static IEnumerable<ImplicitBinding> Of(Type grainClass, GrainType type, string serviceId)
     {
         foreach (var attribute in grainClass.GetCustomAttributes<ImplicitStreamSubscriptionAttribute>())
         {
@@ -41,21 +40,29 @@ internal record ImplicitBinding(GrainType Type, string Namespace, ByteString Pre
             }
 
             var prefix = name[(isPerKey ? CommitStream.KeysUnder : CommitStream.PrefixesUnder).Length..];
-            yield return new ImplicitBinding(type, name, ByteString.CopyFromUtf8(prefix), isPerKey, kind);
+            yield return new ImplicitBinding(type, name, ByteString.CopyFromUtf8(prefix), isPerKey, kind)
+            {
+                Predecessor = new PredecessorSubscription(serviceId, type, prefix),
+            };
         }
     }
 
     public PartitionId Partition(int index) => new(Type, Namespace, index);
 
     /// <summary>Returns the part of a store key under the prefix that names a grain. It is empty if there is none.</summary>
-    public virtual ReadOnlySpan<byte> NameOf(ReadOnlySpan<byte> key)
+    public ReadOnlySpan<byte> NameOf(ReadOnlySpan<byte> key)
     {
         var rest = key[Prefix.Length..];
-        return IsPerKey ? rest : rest[..Math.Max(0, rest.IndexOf(Separator))];
+        if (IsPerKey)
+        {
+            return IsPaired && rest.Contains(Separator) ? [] : rest;
+        }
+
+        return rest[..Math.Max(0, rest.IndexOf(Separator))];
     }
 
     /// <summary>Returns the grain of a name, or null if the name is not a key of its kind. Several spellings can name one grain.</summary>
-    public virtual GrainId? GrainOf(ReadOnlySpan<byte> name) => KeyKind switch
+    public GrainId? GrainOf(ReadOnlySpan<byte> name) => KeyKind switch
     {
         GrainKeyKind.String when !name.IsEmpty => GrainId.Create(Type, new IdSpan(name.ToArray())),
         GrainKeyKind.Guid when Guid.TryParse(name, out var guid) => GrainId.Create(Type, GrainIdKeyExtensions.CreateGuidKey(guid)),
@@ -64,16 +71,13 @@ internal record ImplicitBinding(GrainType Type, string Namespace, ByteString Pre
         _ => null,
     };
 
-    public virtual StreamId StreamOf(ReadOnlySpan<byte> name) => IsPerKey
+    public StreamId StreamOf(ReadOnlySpan<byte> name) => IsPerKey
         ? CommitStream.OfKey([.. Prefix.Span, .. name])
         : CommitStream.OfPrefix([.. Prefix.Span, .. name, Separator]);
 
-    /// <summary>Returns what passes one delivery's batches to a grain, or null if the grain has a stream's handler.</summary>
-    public virtual ISubscriberAdapter? CreateAdapter(GrainId grain, ByteString name) => null;
-
     public bool Subscribes(GrainId grain, StreamId stream)
     {
-        if (!IsOfStreams || grain.Type != Type || !stream.Key.Span.StartsWith(Prefix.Span))
+        if (grain.Type != Type || !stream.Key.Span.StartsWith(Prefix.Span))
         {
             return false;
         }

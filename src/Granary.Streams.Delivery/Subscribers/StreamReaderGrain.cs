@@ -15,7 +15,7 @@ internal sealed class StreamReaderGrain(StreamReaders readers, IChangeSource sou
 
     private CursorReader Reader => readers is LocalStreamReaders
         ? throw new NotSupportedException(
-            "An Orleans client cannot subscribe to keys through an application with UseGranary(), because the silo's ports have no " +
+            "An Orleans client cannot subscribe to keys through an application's silo, because its ports have no " +
             "login. Watch them with an IGranaryClient, or subscribe in a grain.")
         : _reader;
 

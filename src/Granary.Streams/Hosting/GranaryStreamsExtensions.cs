@@ -27,14 +27,4 @@ public static class GranaryStreamsExtensions
     /// Lets an Orleans client of a Granary cluster subscribe to keys and prefixes. Its subscriptions are not stored, and end with it.
     /// </summary>
     public static IClientBuilder AddGranaryStreams(this IClientBuilder client) => GranaryStreamsClientExtensions.AddGranaryStreams(client);
-
-    /// <summary>
-    /// Lets the grains of an embedded server subscribe to keys and prefixes, explicitly and implicitly. The subscriptions and their
-    /// checkpoints are stored as keys under <c>orleans/granary/streams/</c>, which etcd clients can see.
-    /// </summary>
-    public static ISiloBuilder AddGranaryDurableSubscriptions(this ISiloBuilder silo, Action<DurableSubscriptionOptions>? configure = null)
-    {
-        ArgumentNullException.ThrowIfNull(silo);
-        return silo.Configure(configure ?? (static _ => { }));
-    }
 }

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Text.Json;
 using Granary.Client;
 using Granary.Grains.Hosting;
-using Granary.Orleans.Streams.Implicit;
+using Granary.Orleans.Streams;
 using Granary.Streams.Delivery;
 using Granary.Streams.Hosting;
 using Granary.Streams.Reading;

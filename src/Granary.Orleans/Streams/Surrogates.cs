@@ -1,7 +1,7 @@
 using Granary.Client;
 using Orleans;
 
-namespace Granary.Orleans.Streams.Implicit;
+namespace Granary.Orleans.Streams;
 
 /// <summary>The serialization surrogate of the client's <see cref="Bytes"/>.</summary>
 [GenerateSerializer, Alias("Granary.Orleans.Bytes")]

@@ -9,7 +9,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Streams.Implicit;
+namespace Granary.Orleans.Streams;
 
 /// <summary>Stores the grains' subscriptions through the application's client, which also works without a replica.</summary>
 /// <remarks>

@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging;
 using Orleans;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Streams.Implicit;
+namespace Granary.Orleans.Streams;
 
 /// <summary>Delivers the changes of a store elsewhere to the application's grains, with a new agent after each reset of it.</summary>
 internal sealed partial class RemoteDelivery(
