@@ -8,20 +8,12 @@ using Orleans.Streams;
 
 namespace Granary.Streams.Tests;
 
-/// <summary>Released programs and silos expect the types of Granary.Streams.Client in Granary.Streams.</summary>
+/// <summary>Stored state and other silos may know the types of Granary.Streams.Client under another assembly.</summary>
 public sealed class ClientAssemblyTests : SiloTest
 {
     private const string ClientAssembly = "Granary.Streams.Client";
 
     private IServiceProvider Services => Cluster.Silos[0].ServiceProvider;
-
-    [Fact]
-    public void The_public_types_and_their_generated_codecs_are_forwarded()
-    {
-        var forwarded = typeof(GranaryStreamsExtensions).Assembly.GetForwardedTypes();
-        Assert.Equal([typeof(GranaryStreamsClientExtensions)], typeof(Commit).Assembly.GetExportedTypes().Except(forwarded));
-        Assert.Empty(typeof(FailedCommit).Assembly.GetExportedTypes().Except(forwarded));
-    }
 
     [Theory]
     [InlineData("Granary.Streams")]

@@ -15,7 +15,7 @@ using Granary.Replication.Roles;
 using Granary.Replication.Transitions;
 using Granary.Storage.Replicas;
 using Granary.Storage.Scans;
-using Granary.Streams;
+using Granary.Streams.Hosting;
 using Granary.Streams.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -40,7 +40,7 @@ public static class GranaryGrainsExtensions
         services.AddSingleton(new ResponseBudget(options.ResponseMemoryBytes, Environment.ProcessorCount));
         services.AddSingleton(new WatchBudget(options.ResponseMemoryBytes / 2));
         services.AddGranarySerialization();
-        silo.AddGranaryStreams();
+        ReplicaStreams.AddTo(services);
         services.AddSingleton<GrainHomes>().AddSingleton<LocalPhase>();
         services.AddPlacementDirector<LeaderPlacementStrategy, LeaderPlacementDirector>();
         services.AddPlacementDirector<SiloPlacementStrategy, SiloPlacementDirector>();

@@ -17,12 +17,10 @@ namespace Granary.Client;
 public interface IGranaryAdministration
 {
     /// <summary>Key ranges, usage and limits. etcd does not have them.</summary>
-    /// <exception cref="NotSupportedException">The object is an application's own implementation that does not provide them.</exception>
-    IKeyspaceAdministration Keyspace => throw new NotSupportedException($"{GetType().Name} does not implement {nameof(Keyspace)}.");
+    IKeyspaceAdministration Keyspace { get; }
 
     /// <summary>The named stores of a Raft cluster. etcd does not have them.</summary>
-    /// <exception cref="NotSupportedException">The object is an application's own implementation that does not provide them.</exception>
-    IStoreAdministration Stores => throw new NotSupportedException($"{GetType().Name} does not implement {nameof(Stores)}.");
+    IStoreAdministration Stores { get; }
 
     /// <summary>Lists the members of the cluster.</summary>
     Task<IReadOnlyList<Member>> ListMembersAsync(CancellationToken cancellationToken = default);

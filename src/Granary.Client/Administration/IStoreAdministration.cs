@@ -74,10 +74,9 @@ public interface IStoreAdministration
     Task<IReadOnlyList<PlannedMove>> RebalanceAsync(bool dryRun = false, CancellationToken cancellationToken = default);
 
     /// <summary>Continues a store without a quorum from one member's replica. Writes that only the other replicas have are lost.</summary>
-    Task RecoverAsync(string name, string member, CancellationToken cancellationToken = default);
-
-    /// <summary>Like <see cref="RecoverAsync"/>, but adds to the revision and compacts, so that no client sees a revision twice.</summary>
-    /// <exception cref="NotSupportedException">The object is an application's own implementation that does not provide it.</exception>
-    Task RecoverAndBumpAsync(string name, string member, ulong bumpRevision, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(RecoverAndBumpAsync)}.");
+    /// <param name="name">The store.</param>
+    /// <param name="member">The member that has the replica.</param>
+    /// <param name="bumpRevision">Unless it is 0, it is added to the revision, with a compaction, so that no client sees one twice.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    Task RecoverAsync(string name, string member, ulong bumpRevision = 0, CancellationToken cancellationToken = default);
 }

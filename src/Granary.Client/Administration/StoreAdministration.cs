@@ -112,10 +112,7 @@ internal sealed class StoreAdministration(ICalls calls, TimeProvider time) : ISt
     public Task<IReadOnlyList<PlannedMove>> RebalanceAsync(bool dryRun, CancellationToken cancellationToken) =>
         Plan(StoreMethods.Rebalance, new StoreRebalanceRequest { DryRun = dryRun }, cancellationToken);
 
-    public Task RecoverAsync(string name, string member, CancellationToken cancellationToken) =>
-        RecoverAndBumpAsync(name, member, bumpRevision: 0, cancellationToken);
-
-    public async Task RecoverAndBumpAsync(string name, string member, ulong bumpRevision, CancellationToken cancellationToken)
+    public async Task RecoverAsync(string name, string member, ulong bumpRevision, CancellationToken cancellationToken)
     {
         // A member of an earlier release would recover without the bump.
         if (bumpRevision > 0

@@ -1,5 +1,6 @@
 using Granary.Client;
 using Granary.Grains.Serialization;
+using Granary.Orleans;
 using Granary.Orleans.Clustering;
 using Granary.Orleans.Directories;
 using Granary.Orleans.Leases;
@@ -11,10 +12,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using Orleans;
 using Orleans.Configuration;
 using Orleans.GrainDirectory;
-using Orleans.Hosting;
 using Orleans.LeaseProviders;
 using Orleans.Messaging;
 using Orleans.Providers;
@@ -22,7 +21,7 @@ using Orleans.Runtime;
 using Orleans.Runtime.Hosting;
 using Orleans.Serialization.Serializers;
 
-namespace Granary.Orleans;
+namespace Orleans.Hosting;
 
 /// <summary>
 /// Registers Orleans providers that store their data in Granary or etcd. All of them use the <see cref="IGranaryClient"/> registered by
@@ -126,6 +125,23 @@ public static class GranaryHostingExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
         builder.Services.AddSingleton<ILeaseProvider, GranaryLeaseProvider>();
+        return builder;
+    }
+
+    /// <summary>Adds a provider of <see cref="GranaryQueueStreams"/>. Its subscriptions need a durable <c>PubSubStore</c>.</summary>
+    public static ISiloBuilder AddGranaryQueueStreams(this ISiloBuilder builder, string name, Action<GranaryQueueOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        GranaryQueueStreams.AddTo(builder, name, configure);
+        return builder;
+    }
+
+    /// <summary>Adds a provider of <see cref="GranaryQueueStreams"/> to an Orleans client, which publishes directly to the store.</summary>
+    public static IClientBuilder AddGranaryQueueStreams(
+        this IClientBuilder builder, string name, Action<GranaryQueueOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        GranaryQueueStreams.AddTo(builder, name, configure);
         return builder;
     }
 

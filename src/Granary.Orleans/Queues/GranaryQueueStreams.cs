@@ -25,14 +25,8 @@ public static class GranaryQueueStreams
 
     private static readonly string CountRule = $"GranaryQueueOptions.QueueCount must be between 1 and {QueueLayout.MaxCount}.";
 
-    /// <summary>Adds a provider to a silo. Its subscriptions need a durable grain storage named <c>PubSubStore</c>.</summary>
-    public static ISiloBuilder AddGranaryQueueStreams(this ISiloBuilder builder, string name) =>
-        builder.AddGranaryQueueStreams(name, static _ => { });
-
-    /// <inheritdoc cref="AddGranaryQueueStreams(ISiloBuilder, string)"/>
-    public static ISiloBuilder AddGranaryQueueStreams(this ISiloBuilder builder, string name, Action<GranaryQueueOptions> configure)
+    internal static void AddTo(ISiloBuilder builder, string name, Action<GranaryQueueOptions>? configure)
     {
-        ArgumentNullException.ThrowIfNull(builder);
         if (TryAdd(builder.Services, name, configure))
         {
             OrleansInternals.AgentCalls.Check(builder.Services);
@@ -42,29 +36,24 @@ public static class GranaryQueueStreams
             AddFirst<IOutgoingGrainCallFilter, AgentCallFilter>(builder.Services);
             OutboxExtension.AddTo(builder.Services);
         }
-
-        return builder;
     }
 
-    /// <summary>Adds a provider to an Orleans client, which then publishes directly to the store.</summary>
-    public static IClientBuilder AddGranaryQueueStreams(this IClientBuilder builder, string name) =>
-        builder.AddGranaryQueueStreams(name, static _ => { });
-
-    /// <inheritdoc cref="AddGranaryQueueStreams(IClientBuilder, string)"/>
-    public static IClientBuilder AddGranaryQueueStreams(this IClientBuilder builder, string name, Action<GranaryQueueOptions> configure)
+    internal static void AddTo(IClientBuilder builder, string name, Action<GranaryQueueOptions>? configure)
     {
-        ArgumentNullException.ThrowIfNull(builder);
-        return TryAdd(builder.Services, name, configure) ? builder.AddPersistentStreams(name, AdapterOf, static _ => { }) : builder;
+        if (TryAdd(builder.Services, name, configure))
+        {
+            builder.AddPersistentStreams(name, AdapterOf, static _ => { });
+        }
     }
 
     private static IQueueAdapterFactory AdapterOf(IServiceProvider services, string name) =>
         new QueueAdapter(services.GetRequiredKeyedService<QueueServices>(name), services);
 
     // Returns false if the provider exists already, and has only been configured.
-    private static bool TryAdd(IServiceCollection services, string name, Action<GranaryQueueOptions> configure)
+    private static bool TryAdd(IServiceCollection services, string name, Action<GranaryQueueOptions>? configure)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
-        var options = services.AddOptions<GranaryQueueOptions>(name).Configure(configure);
+        var options = services.AddOptions<GranaryQueueOptions>(name).Configure(configure ?? (static _ => { }));
         if (services.Any(service => service.ServiceType == typeof(QueueServices) && name.Equals(service.ServiceKey)))
         {
             return false;

@@ -15,7 +15,6 @@
     <Assembly Name="Granary.Streams.Client">
       <Type Name="Granary.Streams.Reading.ItemPosition" Dynamic="Required All" />
     </Assembly>
-    <Assembly Name="Granary.Streams.Delivery" />
     <Assembly Name="Orleans.Connections.Security" />
     <Assembly Name="Orleans.Core">
       <Type Name="Orleans.GrainDirectory.AddressAndTag" Dynamic="Required All" />

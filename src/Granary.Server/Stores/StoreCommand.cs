@@ -147,7 +147,7 @@ internal static class StoreCommand
                 await Confirm(store, effect, cancellationToken);
             }
 
-            await session.Call(admin => admin.RecoverAndBumpAsync(store.Name, member, bump, cancellationToken), isRepeatable: false);
+            await session.Call(admin => admin.RecoverAsync(store.Name, member, bump, cancellationToken), isRepeatable: false);
             StoreReport.PrintDetails(await session.StatusAfterChange(store.Name, waits: !parsed.GetValue(noWait), cancellationToken));
         });
     }

@@ -12,9 +12,7 @@ public static class GranaryStreamsClientExtensions
     /// <summary>
     /// Lets an Orleans client of a Granary cluster subscribe to keys and prefixes. Its subscriptions are not stored, and end with it.
     /// </summary>
-    /// <remarks>The package Granary.Streams has the same method. This one is generic, so that a call is never ambiguous.</remarks>
-    public static IClientBuilder AddGranaryStreams<TBuilder>(this TBuilder client)
-        where TBuilder : class, IClientBuilder
+    public static IClientBuilder AddGranaryStreams(this IClientBuilder client)
     {
         ArgumentNullException.ThrowIfNull(client);
         ProtobufCodec.AddTo(client.Services);

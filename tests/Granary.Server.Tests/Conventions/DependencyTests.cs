@@ -21,9 +21,8 @@ public sealed class DependencyTests
         ["Replication.Raft"] = ["Replication"],
         ["Snapshots"] = ["Storage"],
         ["Backup"] = ["Replication", "Snapshots"],
-        ["Streams.Client"] = ["Grains.Abstractions", "Platform"],
-        ["Streams.Delivery"] = ["Streams.Client", "Client"],
-        ["Streams"] = ["Streams.Delivery", "Replication"],
+        ["Streams.Client"] = ["Grains.Abstractions", "Platform", "Client"],
+        ["Streams"] = ["Streams.Client", "Replication"],
         ["Grains.Abstractions"] = ["Mvcc"],
         ["Grains"] = ["Grains.Abstractions", "Replication", "Streams"],
         ["Api"] = ["Grains", "Backup"],
@@ -40,7 +39,7 @@ public sealed class DependencyTests
         ["Configuration"] = ["Client"],
         ["DataProtection"] = ["Client"],
         ["DistributedLock"] = ["Client"],
-        ["Orleans"] = ["Client", "Streams.Delivery"],
+        ["Orleans"] = ["Client", "Streams.Client"],
         ["Aspire"] = ["Client"],
         ["Aspire.Hosting"] = [],
     };
@@ -75,7 +74,7 @@ public sealed class DependencyTests
     [InlineData(
         "Orleans", "Granary.Api", "Granary.Console", "Granary.Gateway", "Granary.Grains", "Granary.Grains.Abstractions", "Granary.Hosting", "Granary.Orleans.Client",
         "Granary.Replication.Postgres", "Granary.Replication.Raft", "Granary.Streams", "Granary.Streams.Client",
-        "Granary.Streams.Delivery", "Granary.Testing", "granary")]
+        "Granary.Testing", "granary")]
     public void A_library_is_used_only_by_its_layers(string library, params string[] layers)
     {
         var users = Directory.GetFiles(AppContext.BaseDirectory, "*.dll").Select(Path.GetFileNameWithoutExtension)

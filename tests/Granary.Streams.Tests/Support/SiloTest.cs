@@ -93,7 +93,7 @@ public abstract class SiloTest(Product? separate = null) : IAsyncLifetime
             {
                 silo.Services.AddSingleton(Local.Replicas[Interlocked.Increment(ref _started) % Local.Replicas.Length]);
                 silo.Services.AddSingleton<IStreamStore>(Local).AddGranarySerialization();
-                silo.AddGranaryStreams();
+                ReplicaStreams.AddTo(silo.Services);
                 if (!IsPlain)
                 {
                     AddAgent(silo);
