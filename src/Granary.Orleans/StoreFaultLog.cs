@@ -14,7 +14,7 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
 
     /// <summary>Names the setting. The server cannot, because etcd's clients compare its whole message.</summary>
     public static GranaryException WithRemedy(GranaryException full) => new(
-        $"{GranaryException.NoSpace}: delete data, or raise Granary:QuotaBackendBytes (--quota-backend-bytes), " +
+        $"{ErrorTexts.StoreFull}: delete data, or raise Granary:QuotaBackendBytes (--quota-backend-bytes), " +
         "and check the free disk space",
         full.StatusCode,
         full.MayHaveHappened,
@@ -27,11 +27,11 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
         {
             return await write;
         }
-        catch (GranaryException exception) when (exception.IsStoreFull)
+        catch (GranaryException exception) when (exception.Reason == FailureReason.StoreFull)
         {
             if (_fullStoreReports.TryPass())
             {
-                LogFull(logger, GranaryException.NoSpace);
+                LogFull(logger, ErrorTexts.StoreFull);
             }
 
             throw WithRemedy(exception);

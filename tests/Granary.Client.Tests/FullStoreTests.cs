@@ -21,6 +21,7 @@ public sealed class FullStoreTests
         var full = await Assert.ThrowsAsync<GranaryException>(() => client.PutAsync("large", new byte[QuotaBytes], null, Cancellation));
 
         Assert.Equal((StatusCode.ResourceExhausted, mayHaveHappened), (full.StatusCode, full.MayHaveHappened));
+        Assert.Equal(FailureReason.StoreFull, full.Reason);
     }
 
     [Fact]
@@ -33,6 +34,6 @@ public sealed class FullStoreTests
         var campaign = client.CampaignAsync("election", new byte[QuotaBytes], cancellationToken: Cancellation);
 
         var full = await Assert.ThrowsAsync<GranaryException>(() => campaign.WaitAsync(Generous, Cancellation));
-        Assert.True(full.IsStoreFull, full.Message);
+        Assert.Equal(FailureReason.StoreFull, full.Reason);
     }
 }

@@ -29,7 +29,8 @@ internal readonly record struct FailureRule(FailureAction Action, bool MayBeAppl
         _ when Failures.IsFromLearner(failure) => new(FailureAction.LeaveEndpoint, MayBeApplied: false),
         _ when Failures.IsNotLeader(failure) => new(FailureAction.TryAnotherMember, MayBeApplied: false),
         { Status.Detail: Failures.NoLeader } => new(FailureAction.LeaveEndpoint, MayBeApplied: false),
-        { Status.Detail: GranaryException.TooManyRequests } => new(FailureAction.Report, MayBeApplied: false),
+        _ when ErrorTexts.ReasonOf(failure.Status.Detail) == FailureReason.TooManyRequests =>
+            new(FailureAction.Report, MayBeApplied: false),
 
         { StatusCode: StatusCode.Unavailable or StatusCode.DeadlineExceeded } => new(FailureAction.LeaveEndpoint, MayBeApplied: true),
         { StatusCode: StatusCode.Cancelled or StatusCode.Unknown or StatusCode.Internal } => new(FailureAction.Report, MayBeApplied: true),

@@ -74,7 +74,7 @@ internal static class Failures
     /// <summary>Converts the server's reason for canceling a watch into the exception that the caller sees.</summary>
     public static GranaryException OfWatch(string reason) => new(
         reason,
-        reason.Contains(Tokens.PermissionDenied, StringComparison.Ordinal) ? StatusCode.PermissionDenied
+        ErrorTexts.ReasonOf(reason) == FailureReason.PermissionDenied ? StatusCode.PermissionDenied
             : Tokens.IsTokenError(reason) ? StatusCode.Unauthenticated : StatusCode.OutOfRange,
         mayHaveHappened: false);
 

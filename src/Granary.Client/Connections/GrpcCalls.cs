@@ -103,7 +103,7 @@ internal sealed class GrpcCalls : ICalls
             }
             catch (RpcException exception)
             {
-                if (token is not null && exception.Status.Detail == GranaryException.NoSpace)
+                if (token is not null && ErrorTexts.ReasonOf(exception.Status.Detail) == FailureReason.StoreFull)
                 {
                     // etcd applies the write that exceeds its quota, and then returns the error. Granary rejects it first.
                     using var connection = endpoint.Acquire();

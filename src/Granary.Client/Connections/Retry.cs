@@ -7,11 +7,14 @@ internal static class Retry
 
     /// <summary>Repeats an idempotent request until a server has evaluated it.</summary>
     public static Task<T> UntilResponse<T>(Func<Task<T>> request, CancellationToken cancellationToken) =>
-        While(static failure => (failure.MayHaveHappened && !failure.IsStoreFull) || failure.IsTransient, request, cancellationToken);
+        While(
+            static failure => failure is { MayHaveHappened: true, Reason: not FailureReason.StoreFull } or { IsTransient: true },
+            request,
+            cancellationToken);
 
     /// <summary>Repeats a request while a rate limit rejects it. An outage still fails it.</summary>
     public static Task<T> WhileThrottled<T>(Func<Task<T>> request, CancellationToken cancellationToken) =>
-        While(static failure => failure.IsThrottled, request, cancellationToken);
+        While(static failure => failure.Reason == FailureReason.TooManyRequests, request, cancellationToken);
 
     private static async Task<T> While<T>(
         Predicate<GranaryException> isRetryable, Func<Task<T>> request, CancellationToken cancellationToken)

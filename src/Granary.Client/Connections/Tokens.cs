@@ -6,13 +6,8 @@ namespace Granary.Client.Connections;
 /// <summary>Caches the auth token. When a server rejects it, one request obtains a new token for all waiting calls.</summary>
 internal sealed class Tokens(string? user, string? password, TokenSource? source, bool requiresAuthentication, TimeProvider time)
 {
-    public const string PermissionDenied = "etcdserver: permission denied";
-
     /// <summary>A member that has just joined may not know a new token. Repeated rejections usually have another cause.</summary>
     public const int MaxRenewals = 3;
-
-    // For some calls etcd reports these errors without a specific status code and with a prefix, so they are matched by text.
-    private static readonly string[] RejectionTexts = ["invalid auth token", "user name is empty", "revision of auth store is old"];
 
     private static readonly TimeSpan BackgroundTimeout = TimeSpan.FromSeconds(30);
 
@@ -84,10 +79,11 @@ internal sealed class Tokens(string? user, string? password, TokenSource? source
     /// "permission denied".
     /// </summary>
     public bool IsRejection(string reason) =>
-        HasCredentials && (IsTokenError(reason) || reason.Contains(PermissionDenied, StringComparison.Ordinal));
+        HasCredentials && (IsTokenError(reason) || ErrorTexts.ReasonOf(reason) == FailureReason.PermissionDenied);
 
     /// <summary>Whether an error text means that the server did not accept the token.</summary>
-    public static bool IsTokenError(string reason) => RejectionTexts.Any(text => reason.Contains(text, StringComparison.Ordinal));
+    public static bool IsTokenError(string reason) =>
+        ErrorTexts.ReasonOf(reason) is FailureReason.AuthenticationRequired or FailureReason.InvalidToken or FailureReason.OutdatedToken;
 
     /// <summary>Discards a rejected token, unless another call has already replaced it.</summary>
     /// <param name="rejected">The headers of the rejected call.</param>

@@ -5,9 +5,6 @@ namespace Granary.Client;
 /// <summary>The server rejected a request or did not respond to it.</summary>
 public class GranaryException : Exception
 {
-    internal const string TooManyRequests = "etcdserver: too many requests";
-    internal const string NoSpace = "etcdserver: mvcc: database space exceeded";
-
     /// <summary>Creates the exception.</summary>
     /// <param name="message">The error message. etcd's own errors start with <c>etcdserver:</c>.</param>
     /// <param name="statusCode">The gRPC status code.</param>
@@ -23,6 +20,9 @@ public class GranaryException : Exception
     /// <summary>The gRPC status code.</summary>
     public StatusCode StatusCode => (StatusCode)GetNumber(nameof(StatusCode));
 
+    /// <summary>Why the server has rejected the request. Compare this instead of the message.</summary>
+    public FailureReason Reason => ErrorTexts.ReasonOf(Message);
+
     /// <summary>
     /// Whether the request was a write whose outcome is unknown: it may have been applied, may still be applied within the server's request
     /// timeout, or may never be.
@@ -30,13 +30,8 @@ public class GranaryException : Exception
     public bool MayHaveHappened => GetNumber(nameof(MayHaveHappened)) != 0;
 
     /// <summary>Whether the error is transient: a retry may succeed later or on another server.</summary>
-    internal bool IsTransient => StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded || IsThrottled;
-
-    /// <summary>Whether a rate limit or an overload has rejected the request.</summary>
-    internal bool IsThrottled => Message == TooManyRequests;
-
-    /// <summary>Whether the store's quota or disk is full.</summary>
-    internal bool IsStoreFull => Message.StartsWith(NoSpace, StringComparison.Ordinal);
+    internal bool IsTransient =>
+        StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded || Reason == FailureReason.TooManyRequests;
 
     // The properties are kept in Data, because Orleans' exception codec transmits Data but no fields.
     private protected void SetNumber(string property, long value) => Data[$"Granary.{property}"] = value;

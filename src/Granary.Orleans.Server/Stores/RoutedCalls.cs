@@ -49,7 +49,7 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
             {
                 cancellationToken.ThrowIfCancellationRequested();
             }
-            catch (GranaryException full) when (full.Message == GranaryException.NoSpace)
+            catch (GranaryException full) when (full.Reason == FailureReason.StoreFull)
             {
                 throw StoreFaultLog.WithRemedy(full);
             }

@@ -144,11 +144,11 @@ internal sealed class BatchQueue<TRequest, TResult>(
         catch (GranaryException exception) when (
             exception is { MayHaveHappened: false, StatusCode: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) })
         {
-            if (exception.Message == "etcdserver: too many operations in txn request")
+            if (exception.Reason == FailureReason.TooManyOperations)
             {
                 _maxRequests = Math.Min(_maxRequests, batch.Count / 2);
             }
-            else if (exception.Message == "etcdserver: request is too large")
+            else if (exception.Reason == FailureReason.RequestTooLarge)
             {
                 _maxBytes = Math.Min(_maxBytes, bytes / 2);
             }

@@ -67,8 +67,7 @@ internal sealed class StoreProbe(IGranaryClient client, Bytes key)
     {
         null => false,
         GranaryException store => store.IsTransient
-            || store.IsStoreFull
-            || store.Message.StartsWith("granary: quota exceeded", StringComparison.Ordinal)
+            || store.Reason is FailureReason.StoreFull or FailureReason.PrefixFull
             || QueueLimits.IsRefusal(store),
         AggregateException several => several.InnerExceptions.Any(IsOfStore),
         _ => IsOfStore(failure.InnerException),

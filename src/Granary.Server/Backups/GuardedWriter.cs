@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Server.Commands;
 using Grpc.Core;
@@ -106,8 +105,8 @@ internal sealed class GuardedWriter(RemoteServer server)
             Reports.Warn([$"this user cannot write {key}, so restart the silos, and drop their indexes to have them rebuilt"]);
             return isWritten;
         }
-        catch (GranaryException exception) when (exception.Message == EtcdError.LeaseNotFound.Text
-            || (changes.Length > 1 && (exception.Message == EtcdError.TooManyOps.Text || exception.Message == EtcdError.RequestTooLarge.Text)))
+        catch (GranaryException exception) when (exception.Reason == FailureReason.LeaseNotFound
+            || (changes.Length > 1 && exception.Reason is FailureReason.TooManyOperations or FailureReason.RequestTooLarge))
         {
             return false;
         }

@@ -2,7 +2,6 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Mvcc.Errors;
 using Granary.Settings;
 using Grpc.Core;
 
@@ -18,18 +17,17 @@ internal static class ConnectionFailure
     public static bool IsTransient(GranaryException exception) =>
         exception.IsTransient
         || exception.StatusCode is StatusCode.Cancelled or StatusCode.Internal
-        || exception.Message.EndsWith("invalid auth token", StringComparison.Ordinal)
-        || exception.Message.EndsWith("revision of auth store is old", StringComparison.Ordinal);
+        || exception.Reason is FailureReason.InvalidToken or FailureReason.OutdatedToken;
 
     public static string Of(GranaryException exception)
     {
-        if (exception.Message == EtcdError.UserEmpty.Text)
+        if (exception.Reason == FailureReason.AuthenticationRequired)
         {
             return $"the server has authentication enabled ({exception.Message}): log in with --user NAME, which asks for the password, "
                 + "or with --user NAME:PASSWORD. The target of an import takes --to-user";
         }
 
-        if (exception.Message == EtcdError.InvalidAuthToken.Text)
+        if (exception.Reason == FailureReason.InvalidToken)
         {
             return $"the server rejected the token ({exception.Message}). A token file needs a server with --oidc-issuer, "
                 + "where granary whoami shows the reason";

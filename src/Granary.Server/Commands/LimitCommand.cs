@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Granary.Client;
-using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Granary.Protos.Admin;
 
@@ -43,7 +42,7 @@ internal static class LimitCommand
             return (await admin.ListLimitsAsync(cancellationToken)).Select(static status => status.Limit)
                 .FirstOrDefault(limit => (limit.HasUser, limit.User, limit.Prefix) == (subject.HasUser, subject.User, subject.Prefix));
         }
-        catch (GranaryException exception) when (exception.Message == EtcdError.TooManyRequests.Text)
+        catch (GranaryException exception) when (exception.Reason == FailureReason.TooManyRequests)
         {
             // An administrator who has exceeded their own rate must still be able to raise it.
             Reports.Warn(["the previous limit cannot be shown, because your request rate is exceeded"]);

@@ -2,7 +2,6 @@ using System.CommandLine;
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Grpc.Core;
 using Grpc.Health.V1;
@@ -99,7 +98,7 @@ internal static class StatusCommand
             await ProbeRead(server, report.Status, cancellationToken);
             return report with { Backup = report.GranaryVersion is null ? null : await StatusReport.BackupOf(server, cancellationToken) };
         }
-        catch (GranaryException exception) when (exception.Message == EtcdError.UserEmpty.Text)
+        catch (GranaryException exception) when (exception.Reason == FailureReason.AuthenticationRequired)
         {
             return null;
         }
