@@ -140,9 +140,10 @@ internal static class OrleansInternals
     // No probe can check an order of calls.
     public static readonly OrleansInternal AgentBehavior = new()
     {
-        Name = "the pulling agent with which queue streams were tested",
+        Name = "the tested pulling agent of queue streams",
         Purpose = "know when the agent has found all subscribers of a stream",
         Without = "an item could be deleted before one of its subscribers has it",
+        IsRequired = true,
         Probe = static () => OrleansVersions.Loaded == OrleansVersions.Supported,
     };
 

@@ -4,7 +4,7 @@ using Xunit.MicrosoftTestingPlatform;
 
 namespace Granary.Orleans.Tests.Transactions;
 
-/// <summary>Runs the tests. With <c>silo</c> or <c>move</c>, it is a silo that a test can kill.</summary>
+/// <summary>Runs the tests. With <c>silo</c>, <c>move</c> or <c>queues</c>, it is a silo that needs its own process.</summary>
 internal static class EntryPoint
 {
     public static string Program => Path.Combine(AppContext.BaseDirectory, typeof(EntryPoint).Assembly.GetName().Name!);
@@ -14,6 +14,11 @@ internal static class EntryPoint
         if (args is ["move", .. var move])
         {
             return await Moving.KilledMove.Run(move);
+        }
+
+        if (args is ["queues"])
+        {
+            return Queues.OrleansVersionTests.AddQueues();
         }
 
         if (args is not ["silo", var store, var name, var port])
