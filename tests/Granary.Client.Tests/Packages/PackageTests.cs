@@ -1,34 +1,12 @@
-using System.IO.Compression;
-
 namespace Granary.Client.Tests.Packages;
 
 /// <summary>Uses the packages as a new user would, by running examples from their READMEs outside the repository.</summary>
 [Trait(Tier.Name, Tier.Full)]
-public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
+public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
 {
     private const string QuickStartFeed = "~/granary-feed";
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
-    [Fact]
-    public void Every_package_has_a_README_and_XML_docs_for_each_of_its_frameworks()
-    {
-        string[] onNet8 = ["Aspire", "Client", "Configuration", "DataProtection", "DistributedLock", "Protos"];
-        var projects = ((string[])["src", "grains"]).SelectMany(static folder => Directory.GetDirectories(Path.Combine(Repository.Root, folder)))
-            .SelectMany(static folder => Directory.GetFiles(folder, "*.csproj")).Select(Path.GetFileNameWithoutExtension).Append("Granary.Protos").ToList();
-        Assert.Equal(projects.Append("granary").Select(Named).Order(), Directory.GetFiles(feed.Folder, "*.nupkg").Order());
-        foreach (var project in projects)
-        {
-            using var package = ZipFile.OpenRead(Named(project));
-            var files = package.Entries.Select(static entry => entry.FullName).ToList();
-            Assert.Contains(files, static file => file.EndsWith(".md", StringComparison.Ordinal));
-            var assemblies = files.FindAll(static file => file.EndsWith(".dll", StringComparison.Ordinal));
-            Assert.Equal(onNet8.Contains(project!["Granary.".Length..]) ? ["net10.0", "net8.0"] : ["net10.0"], assemblies.Select(static file => file.Split('/')[1]).Order());
-            Assert.All(assemblies, assembly => Assert.Contains(Path.ChangeExtension(assembly, "xml"), files));
-        }
-
-        string Named(string? id) => Path.Combine(feed.Folder, $"{id}.{PackageFeed.Version}.nupkg");
-    }
 
     [Fact]
     public async Task The_tool_installs_and_serves()

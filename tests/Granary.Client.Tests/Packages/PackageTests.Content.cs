@@ -1,0 +1,99 @@
+using System.IO.Compression;
+using System.Xml.Linq;
+
+namespace Granary.Client.Tests.Packages;
+
+// What the packages contain and depend on.
+public sealed partial class PackageTests
+{
+    private const string PartsPackage = "Granary.Hosting";
+
+    private static List<string> Projects { get; } =
+    [
+        .. from top in (string[])["src", "grains"]
+           from folder in Directory.GetDirectories(Path.Combine(Repository.Root, top))
+           from project in Directory.GetFiles(folder, "*.csproj")
+           select project,
+        Path.Combine(Repository.Root, "protos", "Granary.Protos.csproj"),
+    ];
+
+    // The tool is a whole program.
+    private IEnumerable<string> Libraries => Directory.GetFiles(feed.Folder, "*.nupkg")
+        .Select(static file => Path.GetFileName(file).Replace($".{PackageFeed.Version}.nupkg", "", StringComparison.Ordinal))
+        .Where(static id => id != "granary");
+
+    [Fact]
+    public void Every_package_has_a_README_and_XML_docs_for_each_of_its_frameworks()
+    {
+        string[] onNet8 = ["Aspire", "Client", "Configuration", "DataProtection", "DistributedLock", "Protos"];
+        Assert.All(Libraries, id =>
+        {
+            var files = FilesOf(id);
+            Assert.Contains(files, static file => file.EndsWith(".md", StringComparison.Ordinal));
+            var assemblies = files.FindAll(static file => file.EndsWith(".dll", StringComparison.Ordinal));
+            var frameworks = assemblies.Select(static file => file.Split('/')[1]).Distinct().Order();
+            Assert.Equal(onNet8.Contains(id["Granary.".Length..]) ? ["net10.0", "net8.0"] : ["net10.0"], frameworks);
+            Assert.All(assemblies, assembly => Assert.Contains(Path.ChangeExtension(assembly, "xml"), files));
+        });
+    }
+
+    [Fact]
+    public void Each_project_is_in_one_package_and_the_parts_of_the_server_share_one()
+    {
+        Assert.Equal(Projects.Select(Path.GetFileNameWithoutExtension).Order(), Libraries.SelectMany(ProjectsIn).Order());
+
+        var forUsers = File.ReadAllText(Path.Combine(Repository.Root, "src", "README.md")).Split("## Parts of the server")[0];
+        var parts = Libraries.Where(id => !forUsers.Contains($"[`{id}`]", StringComparison.Ordinal));
+        Assert.Equal(["Granary.Grains.Abstractions", PartsPackage, "Granary.Mvcc", "Granary.Platform"], parts.Order());
+    }
+
+    [Theory]
+    [InlineData("Granary.Server")]
+    [InlineData("Granary.Orleans.Server")]
+    public void A_server_package_brings_everything_that_the_parts_reference(string id)
+    {
+        var parts = ProjectsIn(PartsPackage).ToList();
+        var referenced =
+            from project in Projects
+            where parts.Contains(Path.GetFileNameWithoutExtension(project))
+            from reference in XDocument.Load(project).Descendants()
+            where reference.Name.LocalName is "PackageReference" or "ProjectReference"
+            where (string?)reference.Attribute("PrivateAssets") != "all"
+            select Path.GetFileName(reference.Attribute("Include")!.Value).Replace(".csproj", "", StringComparison.Ordinal);
+
+        // ASP.NET Core contains the rate limiters and the logging.
+        string[] ofFramework = ["System.Threading.RateLimiting", "Microsoft.Extensions.Logging.Abstractions"];
+        Assert.Empty(referenced.Except([.. parts, .. ofFramework, .. DependenciesOf(id)]));
+    }
+
+    [Theory]
+    [InlineData("Granary.Orleans")]
+    [InlineData("Granary.Streams.Client")]
+    public void A_package_for_a_separate_store_does_not_bring_the_server(string id) =>
+        Assert.Empty(DependenciesOf(id).Intersect([PartsPackage, "RocksDB"]));
+
+    private IEnumerable<string> ProjectsIn(string id) => FilesOf(id)
+        .Where(static file => file.StartsWith("lib/net10.0/", StringComparison.Ordinal) && Path.GetExtension(file) == ".dll")
+        .Select(static file => Path.GetFileNameWithoutExtension(file))
+        .Select(static assembly => assembly == "granary" ? "Granary.Server" : assembly);
+
+    // Includes the dependencies of Granary's other packages.
+    private List<string> DependenciesOf(string id)
+    {
+        using var package = Open(id);
+        using var manifest = package.GetEntry($"{id}.nuspec")!.Open();
+        var direct = XDocument.Load(manifest).Descendants()
+            .Where(static element => element.Name.LocalName == "dependency")
+            .Select(static dependency => dependency.Attribute("id")!.Value)
+            .ToHashSet();
+        return [.. direct, .. direct.Where(static one => one.StartsWith("Granary.", StringComparison.Ordinal)).SelectMany(DependenciesOf)];
+    }
+
+    private List<string> FilesOf(string id)
+    {
+        using var package = Open(id);
+        return [.. package.Entries.Select(static entry => entry.FullName)];
+    }
+
+    private ZipArchive Open(string id) => ZipFile.OpenRead(Path.Combine(feed.Folder, $"{id}.{PackageFeed.Version}.nupkg"));
+}
