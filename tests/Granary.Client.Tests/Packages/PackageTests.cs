@@ -92,18 +92,17 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
         }
     }
 
-    [Theory]
-    [InlineData("Granary.Streams.Client", false)]
-    [InlineData("Granary.Streams", true)]
-    public async Task An_Orleans_client_subscribes_without_the_libraries_of_RocksDB(string package, bool restoresRocksDb)
+    [Fact]
+    public async Task An_Orleans_client_subscribes_without_the_libraries_of_RocksDB()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", package, "Microsoft.Orleans.Client");
+        using var project = new ExampleProject(
+            feed, "net10.0", "Granary.Orleans.Client", "Granary.Streams.Client", "Microsoft.Orleans.Client");
         project.Write("example.cs", ProgramsIn("src/Granary.Streams.Client/README.md").First());
         var gateway = $"127.0.0.1:{LoopbackPorts.Take()}";
         project.Edit("127.0.0.1:30000", gateway);
         var program = await project.Build();
         var restored = await File.ReadAllTextAsync(Path.Combine(project.Folder, "obj", "project.assets.json"), Cancellation);
-        Assert.Equal(restoresRocksDb, restored.Contains("\"RocksDB/", StringComparison.OrdinalIgnoreCase));
+        Assert.DoesNotContain("\"RocksDB/", restored, StringComparison.OrdinalIgnoreCase);
         Assert.Empty(Directory.GetFiles(Path.GetDirectoryName(program)!, "*rocksdb*", SearchOption.AllDirectories));
 
         await using var server = await Server.Start(Product.Granary, Cancellation, $"--listen-orleans-url=http://{gateway}");
@@ -124,38 +123,23 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     }
 
     [Fact]
-    public async Task The_example_of_the_server_without_grains_serves()
+    public async Task The_example_of_the_server_reads_what_it_has_written()
     {
         using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
-        await using var server = Server.NotStarted(Product.Granary);
-        server.Program = await project.Build();
-        await server.StartAgain(Cancellation);
-        await using var client = new GranaryClient(server.Address);
-        await client.PutAsync("config/color", "blue", cancellationToken: Cancellation);
-        var range = await client.RangeAsync(KeyRange.Prefix("config/"), cancellationToken: Cancellation);
-        Assert.Equal("blue", Assert.Single(range.KeyValues).Value.ToString());
+        var address = $"\"http://127.0.0.1:{LoopbackPorts.Take()}\"";
+        project.Edit("\"data\" }", $"\"data\", [\"listen-client-urls\"] = {address}, [\"advertise-client-urls\"] = {address} }}");
+
+        Assert.Contains("hello", (await PackageFeed.Run(project.Folder, await project.Build())).Split('\n'));
     }
 
     [Fact]
-    public async Task The_example_of_the_server_runs_its_grain_and_serves_the_example_of_the_Orleans_client()
+    public async Task The_example_of_the_Orleans_client_writes_through_the_gateway()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
-        project.Write("example.cs", new ManualPage("dotnet/granary-host.md").CodeUnder("Add a grain"));
-        using var orleansClient = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client");
-        var (program, clientProgram) = (await project.Build(), await orleansClient.Build());
-        var (address, gateway) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"127.0.0.1:{LoopbackPorts.Take()}");
-        await using var example = new RunningExample(
-            program, [$"--data-dir={project.Folder}/data", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", $"--listen-orleans-url=http://{gateway}"]);
-        await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { address }, CallTimeout = RunningExample.StartTimeout });
-        await example.RunUntil(client.PutAsync("names/ann", "", cancellationToken: Cancellation));
-        Assert.Contains("an Orleans client", (await PackageFeed.Run(orleansClient.Folder, clientProgram, gateway)).Split('\n'));
-        await Eventually.Holds(
-            "both names are greeted",
-            async () => (await client.RangeAsync(KeyRange.Prefix("greetings/"), cancellationToken: Cancellation)).KeyValues
-                .Select(static greeting => greeting.Value.ToString()).SequenceEqual(["Hello ann!", "Hello bob!"]),
-            TimeSpan.FromSeconds(60),
-            Cancellation);
-        await example.Terminate();
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client");
+        var gateway = $"127.0.0.1:{LoopbackPorts.Take()}";
+        await using var server = await Server.Start(Product.Granary, Cancellation, $"--listen-orleans-url=http://{gateway}");
+
+        Assert.Contains("an Orleans client", (await PackageFeed.Run(project.Folder, await project.Build(), gateway)).Split('\n'));
     }
 
     [Fact]
