@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Granary.Client;
 using Granary.Grains.Serialization;
 using Granary.Orleans;
@@ -36,6 +37,7 @@ namespace Orleans.Hosting;
 ///     .UseGranaryReminderService());
 /// </code>
 /// </example>
+[SuppressMessage("ApiDesign", "RS0026", Justification = "The overloads differ in a required parameter.")]
 public static class GranaryHostingExtensions
 {
     /// <summary>Keeps the cluster's membership table in the store. Silos watch it, so they see membership changes immediately.</summary>
