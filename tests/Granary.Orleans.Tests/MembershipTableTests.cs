@@ -42,6 +42,17 @@ public sealed class MembershipTableTests(BothServers servers)
         Assert.Empty((await table.ReadRow(Entry(2).SiloAddress)).Members);
     }
 
+    [Fact]
+    public async Task The_time_that_a_join_may_take_starts_with_the_row_and_not_with_the_wait_for_the_store()
+    {
+        await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
+        var table = await NewTable(client);
+
+        Assert.True(await table.InsertRow(Entry(1), (await table.ReadAll()).Version.Next()));
+
+        Assert.Equal(Entry(1).IAmAliveTime, (await table.ReadAll()).Members[0].Item1.StartTime);
+    }
+
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]

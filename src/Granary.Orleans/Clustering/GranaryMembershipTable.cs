@@ -69,8 +69,12 @@ internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<Clu
 
     public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) => InsertRowAsync(entry, tableVersion, CancellationToken.None);
 
-    public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken) =>
-        Write(entry, tableVersion, When.IsMissing(_keys.Row(entry.SiloAddress)), cancellationToken);
+    public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken)
+    {
+        // Silos evict one that has been joining for too long since this time, which must not include its wait for the store.
+        entry.StartTime = entry.Status == SiloStatus.Joining ? entry.IAmAliveTime : entry.StartTime;
+        return Write(entry, tableVersion, When.IsMissing(_keys.Row(entry.SiloAddress)), cancellationToken);
+    }
 
     public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) => UpdateRowAsync(entry, etag, tableVersion, CancellationToken.None);
 
