@@ -16,6 +16,7 @@ peer-transport-security:
 # These apply only to the first start. A member that joins later, after etcdctl member add, has the state existing.
 initial-cluster: one=https://granary-1.example:2380,two=https://granary-2.example:2380,three=https://granary-3.example:2380
 initial-cluster-state: new
+initial-cluster-wait: forever
 
 quota-backend-bytes: 8GiB
 log-format: json

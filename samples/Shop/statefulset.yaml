@@ -2,7 +2,6 @@
 #   dotnet publish samples/Shop -r linux-x64 -t:PublishContainer -p:ContainerRegistry=YOUR_REGISTRY
 #   kubectl create secret generic shop-backup --from-literal=Granary__BackupUrl=s3://YOUR_BUCKET/shop \
 #     --from-literal=AWS_REGION=... --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=...
-# Once the cluster runs, change Granary__InitialClusterState to existing, so that a pod with an empty volume never founds a cluster.
 apiVersion: v1
 kind: Service
 metadata:
@@ -91,7 +90,6 @@ spec:
             - { name: Granary__InitialCluster__0, value: "shop-0=https://shop-0.shop-peers:2380" }
             - { name: Granary__InitialCluster__1, value: "shop-1=https://shop-1.shop-peers:2380" }
             - { name: Granary__InitialCluster__2, value: "shop-2=https://shop-2.shop-peers:2380" }
-            - { name: Granary__InitialClusterState, value: "new" }
             - { name: Granary__PeerAutoTls, value: "true" }
             - { name: Granary__ListenMetricsUrls, value: "http://[::]:2381" }
             # The shop has no Orleans clients.

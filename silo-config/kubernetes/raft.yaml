@@ -2,7 +2,7 @@
 #   kubectl apply -f silo-config/kubernetes/raft.yaml
 # Clients use granary.NAMESPACE.svc:2379. Build the image from silo-config/container/Dockerfile, push it to your registry, and set image: below.
 # To upgrade, take a snapshot and apply the new image. The pods are replaced one at a time.
-# Once the cluster runs, change --initial-cluster-state to existing, so that a pod with an empty volume never founds a cluster. Then:
+# Once the cluster runs, change --initial-cluster-state to existing, so that it is not founded again if all volumes are lost. Then:
 #   if a volume is lost, run etcdctl member remove and member add for that member, and its pod joins;
 #   to add a member, run etcdctl member add, append it to --initial-cluster, and raise replicas.
 apiVersion: v1
@@ -107,6 +107,8 @@ spec:
               granary-1=https://granary-1.granary-peers.$(POD_NAMESPACE).svc:2380,\
               granary-2=https://granary-2.granary-peers.$(POD_NAMESPACE).svc:2380"
             - --initial-cluster-state=new
+            # A pod with an empty volume founds no cluster while another, which may have the data, is down.
+            - --initial-cluster-wait=forever
             # This encrypts but does not authenticate, so the peer port depends on the network policy above.
             - --peer-auto-tls
             - --log-format=json

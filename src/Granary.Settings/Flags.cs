@@ -68,9 +68,9 @@ internal static class Flags
             new("initial-cluster-token", "TOKEN", "Distinguishes a new cluster from others with the same members (default: etcd-cluster).",
                 (o, v) => o with { Raft = o.Raft with { Token = v } }),
             new("initial-cluster-wait", "DURATION",
-                "How long a founder without data waits for listed members that do not respond, because they may have a store " +
-                "(default: 0, and 5m with UseGranary).",
-                (o, v) => o with { Raft = o.Raft with { InitialClusterWait = Interval(v) } }, IsOwn: true),
+                "How long a founder without data waits for listed members that do not respond, because they may have a store; " +
+                "or forever (default: 0, and forever with UseGranary or --restore-to).",
+                (o, v) => o with { Raft = o.Raft with { InitialClusterWait = ClusterWait(v) } }, IsOwn: true),
             new("strict-reconfig-check", "", "Reject adding or removing a member if that endangers the quorum (default: true).",
                 (o, v) => o with { Raft = o.Raft with { ChecksReconfiguration = FlagValues.Bool(v) } }),
             new("force-new-cluster", "", "Remove all other members at this start, to recover from the loss of the quorum (default: false).",
@@ -386,6 +386,9 @@ internal static class Flags
     }
 
     private static TimeSpan Interval(string text) => FlagValues.Duration(text) is var interval && interval < LongestInterval ? interval : LongestInterval;
+
+    private static TimeSpan ClusterWait(string text) =>
+        text.Equals("forever", StringComparison.OrdinalIgnoreCase) ? TimeSpan.MaxValue : Interval(text);
 
     private static TimeSpan Threshold(string text, TimeSpan whenZero) => FlagValues.Duration(text) is var threshold && threshold > TimeSpan.Zero ? threshold : whenZero;
 

@@ -45,6 +45,26 @@ public sealed class FirstStartTests
     }
 
     [Fact]
+    public void Without_a_limit_it_waits_for_a_silent_member_however_long()
+    {
+        _options = _options with { InitialClusterWait = TimeSpan.MaxValue };
+
+        var step = new FirstStart(_options, Listed.StateOf(0)).Decide([Silent("a"), Empty("c")], TimeSpan.FromDays(10_000));
+
+        Assert.Contains("Start those members too", Assert.IsType<FirstStart.Wait>(step).Reason);
+    }
+
+    [Fact]
+    public void With_a_refusal_it_never_founds_but_still_joins()
+    {
+        _options = _options with { FoundingRefusal = "There is a backup.", InitialClusterWait = TimeSpan.Zero };
+
+        Assert.Equal("There is a backup.", Assert.Throws<EngineFailedException>(() => Decide(Empty("a"), Empty("c"))).Message);
+        Assert.StartsWith("There is a backup.", Assert.IsType<FirstStart.Wait>(Decide(Silent("a"), Empty("c"))).Reason);
+        Assert.IsType<FirstStart.Join>(Decide(With("a", Grown()), Empty("c")));
+    }
+
+    [Fact]
     public void A_founder_with_restored_data_does_not_wait() =>
         Assert.IsType<FirstStart.Found>(new FirstStart(_options, Listed.StateOf(7)).Decide([Silent("a"), Silent("c")], TimeSpan.Zero));
 

@@ -55,6 +55,10 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
     /// <summary>Which key protects which objects of a history that has been read completely.</summary>
     public IReadOnlyList<KeySpan> KeysRead(History history) => KeySpan.Of(history.Objects, _keyIds);
 
+    /// <summary>Returns the IDs of the leaders that have written to the location, in ascending order. It reads no object.</summary>
+    public IReadOnlyList<ulong> ListLeaders(CancellationToken cancellationToken) =>
+        [.. Catalog.List(_target, "", cancellationToken).Objects.Select(static one => one.LeaderId).Distinct().Order()];
+
     /// <summary>Lists the histories of all clusters, and the manifests that are damaged.</summary>
     /// <exception cref="BackupException">The location holds no backup.</exception>
     public (IReadOnlyList<History> Histories, IReadOnlyList<BackupProblem> Problems) List(CancellationToken cancellationToken)

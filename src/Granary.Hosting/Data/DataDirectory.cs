@@ -8,6 +8,8 @@ using Granary.Replication.Migrations;
 using Granary.Replication.Raft.Log;
 using Granary.Settings;
 using Granary.Snapshots;
+using Granary.Storage.Copies;
+using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Hosting.Data;
 
@@ -66,6 +68,23 @@ internal sealed class DataDirectory
     public ulong? MemberId => SharesLog && ulong.TryParse(File.ReadAllText(SharedLogFile), NumberStyles.HexNumber, CultureInfo.InvariantCulture, out var id) ? id : null;
 
     private string SharedLogFile => System.IO.Path.Combine(Path, SharedLogMark);
+
+    /// <summary>Whether it has a store's content. A member that has waited at its first start leaves an empty store behind.</summary>
+    public bool HasData(ServerOptions options)
+    {
+        if (HasLog || Raft.Exists || NeedsMigration)
+        {
+            return true;
+        }
+
+        if (!RocksStore.IsIn(Store))
+        {
+            return false;
+        }
+
+        using var store = new RocksStore(new RocksStoreOptions { Directory = Store, MemoryBytes = options.StoreMemoryBytes });
+        return ReplicaCopy.Fingerprint(store) != 0;
+    }
 
     /// <summary>Marks the directory as a member's, and records the member's ID once it is known.</summary>
     public void MarkSharedLog(ulong? memberId = null)

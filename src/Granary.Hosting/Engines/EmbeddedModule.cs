@@ -3,6 +3,7 @@ using Granary.Hosting.Lifetime;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Replication.Transitions;
+using Granary.Settings;
 
 namespace Granary.Hosting.Engines;
 
@@ -16,6 +17,11 @@ internal sealed class EmbeddedModule(ServerContext server, PeerNetwork network) 
     {
         var directory = DataDirectory.Open(Options);
         directory.RefuseSharedLog();
+        if (await RefusalOfNewStore(directory, cancellationToken) is { } refusal)
+        {
+            throw new SettingsException(refusal);
+        }
+
         var disk = Server.LockReplica(resources, directory, cancellationToken);
         var (replica, records) = await EmbeddedLog.Replay(Server, resources, disk, cancellationToken);
         var logOptions = LogOptions with { Capacity = disk.Capacity, ClusterVersion = () => EmbeddedLog.VersionOf(Options, replica) };

@@ -11,8 +11,7 @@ namespace Granary.Hosting.Engines;
 /// <param name="host">Set for a named store, which has neither a port nor a silo of its own.</param>
 internal sealed class RaftModule(ServerContext server, PeerNetwork network, IReplicaHost? host = null) : ClusterModule(server, network)
 {
-    // Covers a slow deployment or a volume that moves to another machine. The server program founds without a wait, as etcd does.
-    private static readonly TimeSpan ApplicationClusterWait = TimeSpan.FromMinutes(5);
+    private string? _foundingRefusal;
 
     /// <summary>Null until Raft has started.</summary>
     public RaftEngine? Raft { get; private set; }
@@ -27,7 +26,9 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
     {
         var settings = RaftEngineSettings.Of(server.Options, directory.Raft, tls);
         var awaitsRestore = RestoreAtStart.IsRequested(server.Options);
-        var defaultWait = server.Outer is not null || awaitsRestore ? ApplicationClusterWait : TimeSpan.Zero;
+
+        // The server program founds without a wait, as etcd does.
+        var defaultWait = server.Outer is not null || awaitsRestore ? TimeSpan.MaxValue : TimeSpan.Zero;
         return settings with
         {
             AwaitsRestore = awaitsRestore,
@@ -52,6 +53,7 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
             await RaftConversion.ReplayAndConvert(Server, directory, cancellationToken);
         }
 
+        _foundingRefusal = await RefusalOfNewStore(directory, cancellationToken);
         var disk = Server.LockReplica(resources, directory, cancellationToken);
         return await StartMember(resources, disk, cancellationToken);
     }
@@ -75,6 +77,7 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
         var settings = SettingsOf(Server, directory, tls) with
         {
             Host = host,
+            FoundingRefusal = _foundingRefusal,
             FailsOverGrains = host is null && Server.FailsOverGrains,
         };
         var engine = Raft = resources.Add(await RaftEngine.Start(settings, Network.Port, store, Loggers, cancellationToken));

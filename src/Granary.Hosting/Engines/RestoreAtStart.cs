@@ -8,7 +8,6 @@ using Granary.Log.Segments;
 using Granary.Platform;
 using Granary.Replication.Raft.Cluster;
 using Granary.Settings;
-using Granary.Storage.Copies;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Hosting.Engines;
@@ -74,7 +73,7 @@ internal sealed partial class RestoreAtStart(ServerContext server, PeerNetwork n
 
     private async Task Run(CancellationToken cancellationToken)
     {
-        if (HasData())
+        if (directory.HasData(_options))
         {
             await (Directory.Exists(directory.Restore) ? Finish() : Task.CompletedTask);
             if (IsRequested(_options))
@@ -99,23 +98,6 @@ internal sealed partial class RestoreAtStart(ServerContext server, PeerNetwork n
             await OwnThread.Run(() => Fill(target, cancellationToken));
             await Finish();
         }
-    }
-
-    // A member that has waited at its first start leaves an empty store behind.
-    private bool HasData()
-    {
-        if (directory.HasLog || directory.Raft.Exists || directory.NeedsMigration)
-        {
-            return true;
-        }
-
-        if (!RocksStore.IsIn(directory.Store))
-        {
-            return false;
-        }
-
-        using var store = new RocksStore(StoreOptions(directory.Store));
-        return ReplicaCopy.Fingerprint(store) != 0;
     }
 
     private void Fill(RestoreTarget target, CancellationToken cancellationToken)

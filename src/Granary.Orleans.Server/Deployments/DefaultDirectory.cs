@@ -38,9 +38,8 @@ internal sealed class DefaultDirectory(string contentRoot)
         return Of(keepsUnnamed ? Unnamed : name);
     }
 
-    /// <summary>The folder is in the project. Several instances may write the file concurrently, and none needs it.</summary>
-    public async Task HideFromGit(CancellationToken cancellationToken) =>
-        await File.WriteAllTextAsync(Of(".gitignore"), "*\n", cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    /// <summary>The folder is in the project.</summary>
+    public void HideFromGit() => File.WriteAllText(Of(".gitignore"), "*\n");
 
     private string Of(string name) => System.IO.Path.Combine(Path, name);
 

@@ -23,6 +23,9 @@ internal sealed class Deployment : IDisposable
     // They start the host to read its OpenAPI document, usually in a build.
     private static readonly string[] Tools = ["Microsoft.Extensions.ApiDescription.Tool", "Swashbuckle.AspNetCore.Cli", "NSwag.Commands"];
 
+    private readonly string[] _confirmations = [];
+    private readonly string[] _ignoredDirectories = [];
+
     /// <exception cref="OrleansConfigurationException">A setting is wrong. The message names it.</exception>
     public Deployment(IServiceProvider services, IServiceCollection registrations, ServiceDescriptor ownClient)
     {
@@ -33,22 +36,26 @@ internal sealed class Deployment : IDisposable
         IsTest = IsTestCluster || IsTool || IsFrom("Microsoft.AspNetCore.TestHost", registrations)
             || IsInWebApplicationFactory(environment);
         var ownsClient = registrations.Effective<IGranaryClient>() == ownClient;
+        var contentRoot = environment.ContentRootPath;
+        UsedDirectories = new UsedDirectories(new DefaultDirectory(contentRoot), name: "", members: []);
         if (IsTool && ownsClient)
         {
             // Any setting may lead to real data: a directory, the members, a connection string.
-            Server = Configure([], environment.ContentRootPath);
+            Server = Configure(new() { ["engine"] = "memory" }, contentRoot);
             return;
         }
 
         Remote = ownsClient ? ReadRemote(services.GetRequiredService<IOptions<GranaryClientOptions>>().Value, configuration) : null;
         var isEmbedded = ownsClient && Remote is null;
         IgnoredSettings = [.. isEmbedded ? SettingsSection.ServerVariables(configuration) : SettingsSection.Keys(configuration)];
+        _confirmations = SettingsSection.ListOf(configuration, EmptyStart.Setting);
+        _ignoredDirectories = isEmbedded ? [] : [.. SettingsSection.DataDirectories(configuration, contentRoot)];
         if (isEmbedded)
         {
-            var flags = SettingsSection.Read(configuration, environment.ContentRootPath);
+            var flags = IsTest ? TestSettings.Read(configuration, contentRoot) : SettingsSection.Read(configuration, contentRoot);
             IsUnconfigured = flags.Count == 0;
             HasEngineSetting = flags.ContainsKey("engine");
-            Server = Configure(flags, environment.ContentRootPath);
+            Server = Configure(flags, contentRoot);
         }
     }
 
@@ -58,11 +65,13 @@ internal sealed class Deployment : IDisposable
     /// <summary>Null with a server in this process, or with a client that the application has created.</summary>
     public GranaryClientOptions? Remote { get; }
 
-    /// <summary>The parent of the data directory; null if that is configured, or if there is none.</summary>
-    public DefaultDirectory? DefaultDirectory { get; private set; }
+    /// <summary>Whether the data directory is one in the <see cref="DefaultDirectory"/>.</summary>
+    public bool HasDefaultDirectory { get; private set; }
 
-    /// <summary>If the data directory is new: the default directories that have the data of other settings.</summary>
-    public string[] HiddenStores { get; private set; } = [];
+    /// <summary>Whether the state is in this instance's data directory, and not only a copy of it.</summary>
+    public bool HasOwnStore => Server is { HasDataDirectory: true, Engine: not Engine.Postgres };
+
+    public UsedDirectories UsedDirectories { get; private set; }
 
     /// <summary>The usual client port, if the server has no configured one and this was free.</summary>
     public PortReservation? ClientPort { get; private set; }
@@ -90,6 +99,13 @@ internal sealed class Deployment : IDisposable
     public static OrleansConfigurationException WrongConnection(Exception cause) =>
         new($"ConnectionStrings:{ConnectionName} cannot be used: {cause.Message}", cause);
 
+    /// <summary>Returns why the application must not start empty, or null.</summary>
+    public string? RefusalOf(EmptyStart start) => start.Refusal(_confirmations, DateOnly.FromDateTime(DateTime.UtcNow));
+
+    /// <summary>Returns the directories with a store that a connection string or a database has replaced.</summary>
+    public List<string> ReplacedDirectories() =>
+        HasOwnStore || Server?.Engine == Engine.Memory ? [] : UsedDirectories.WithStores(_ignoredDirectories);
+
     public void Dispose() => ClientPort?.Dispose();
 
     private static bool IsLoopback(IPEndPoint endpoint) => IPAddress.IsLoopback(endpoint.Address);
@@ -100,9 +116,13 @@ internal sealed class Deployment : IDisposable
         .Namespace?.StartsWith(space, StringComparison.Ordinal) is true);
 
     // With Kestrel, the factory registers nothing of its own.
-    private static bool IsInWebApplicationFactory(IHostEnvironment environment) =>
-        environment.ApplicationName != Assembly.GetEntryAssembly()?.GetName().Name
-        && AppDomain.CurrentDomain.GetAssemblies().Any(static loaded => loaded.GetName().Name == "Microsoft.AspNetCore.Mvc.Testing");
+    private static bool IsInWebApplicationFactory(IHostEnvironment environment)
+    {
+        var loaded = AppDomain.CurrentDomain.GetAssemblies();
+        var application = Array.Find(loaded, assembly => assembly.GetName().Name == environment.ApplicationName);
+        var isStartedByAnotherProgram = application is { EntryPoint: not null } && application != Assembly.GetEntryAssembly();
+        return isStartedByAnotherProgram && loaded.Any(static one => one.GetName().Name == "Microsoft.AspNetCore.Mvc.Testing");
+    }
 
     private static GranaryClientOptions? ReadRemote(GranaryClientOptions options, IConfiguration configuration)
     {
@@ -125,14 +145,6 @@ internal sealed class Deployment : IDisposable
     private ServerOptions Configure(Dictionary<string, string> flags, string contentRoot)
     {
         flags.TryAdd("auto-compaction-mode", "adaptive");
-
-        // Tests run in parallel, and must not touch the developer's data.
-        if (IsTest && !flags.ContainsKey("initial-cluster") && flags.TryAdd("engine", "memory"))
-        {
-            Array.ForEach(["data-dir", "listen-client-urls", "advertise-client-urls"], flag => flags.Remove(flag));
-            flags = flags.Where(static flag => flag.Key.Split('-')[0] is not ("backup" or "restore")).ToDictionary();
-        }
-
         var isInMemory = Has(flags, "engine", "memory");
         if (!isInMemory)
         {
@@ -175,19 +187,15 @@ internal sealed class Deployment : IDisposable
     private void ChooseDirectory(Dictionary<string, string> flags, DefaultDirectory defaults)
     {
         var isJoining = Has(flags, "initial-cluster-state", "existing") || Has(flags, "read-replica", "true");
-        if (!flags.TryGetValue("data-dir", out var directory))
+        var name = flags.GetValueOrDefault("name");
+        if (!flags.ContainsKey("data-dir"))
         {
-            DefaultDirectory = defaults;
-            var mayKeepUnnamed = !isJoining && !IsTest && !Has(flags, "engine", "postgres");
-            directory = flags["data-dir"] = defaults.Choose(flags.GetValueOrDefault("name"), mayKeepUnnamed);
+            HasDefaultDirectory = true;
+            flags["data-dir"] = defaults.Choose(name, mayKeepUnnamed: !isJoining && !Has(flags, "engine", "postgres"));
         }
 
-        if (!isJoining && !DefaultDirectory.HasStore(directory))
-        {
-            // The members of one cluster may share a content root.
-            var members = flags.GetValueOrDefault("initial-cluster", "").Split(',').Select(static member => member.Split('=')[0].Trim());
-            HiddenStores = [.. defaults.Stores().Except(members.Select(name => defaults.Choose(name, mayKeepUnnamed: false)))];
-        }
+        var members = flags.GetValueOrDefault("initial-cluster", "").Split(',', StringSplitOptions.RemoveEmptyEntries);
+        UsedDirectories = new UsedDirectories(defaults, name ?? "", [.. members.Select(static member => member.Split('=')[0].Trim())]);
     }
 
     private static bool Has(Dictionary<string, string> flags, string name, string value) =>

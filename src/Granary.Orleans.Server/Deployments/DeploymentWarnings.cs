@@ -14,9 +14,9 @@ internal static partial class DeploymentWarnings
             LogIgnored(logger, ignored, reason);
         }
 
-        if (deployment is { HiddenStores: [_, ..] hidden, Server: { } server })
+        if (deployment is { IsTest: true, IsTool: false, Server.HasDataDirectory: false })
         {
-            LogHidden(logger, server.EffectiveDataDirectory, hidden);
+            LogTest(logger);
         }
     }
 
@@ -57,9 +57,8 @@ internal static partial class DeploymentWarnings
     private static partial void LogAlone(ILogger logger);
 
     [LoggerMessage(
-        24,
+        25,
         LogLevel.Warning,
-        "This instance starts with the new directory {Directory}, and does not use the existing state in {Existing}. " +
-        "To use that state, stop the instance, and set Granary:DataDir to its directory.")]
-    private static partial void LogHidden(ILogger logger, string directory, string[] existing);
+        "This application runs in a test host, so its store is in memory, and its configured directory, cluster and backup are not used.")]
+    private static partial void LogTest(ILogger logger);
 }

@@ -14,6 +14,9 @@ internal static partial class SettingsSection
     private static readonly Dictionary<string, Flag> ByKey =
         Flags.Effective.ToDictionary(static flag => Bare(flag.Name), StringComparer.OrdinalIgnoreCase);
 
+    // The section's settings that belong to the application, and not to its server.
+    private static readonly string[] OwnSettings = [EmptyStart.Setting];
+
     /// <summary>Returns the flags that have a value. Relative paths start at the content root.</summary>
     /// <exception cref="OrleansConfigurationException">A setting is unknown, or has no simple value.</exception>
     public static Dictionary<string, string> Read(IConfiguration configuration, string contentRoot)
@@ -25,7 +28,7 @@ internal static partial class SettingsSection
         }
 
         Dictionary<string, string> flags = [];
-        foreach (var setting in section.GetChildren())
+        foreach (var setting in ServerSettingsIn(configuration))
         {
             var flag = ByKey.GetValueOrDefault(Bare(setting.Key)) ?? throw Unknown(setting);
             var value = ValueOf(setting, flag);
@@ -39,7 +42,19 @@ internal static partial class SettingsSection
     }
 
     public static IEnumerable<string> Keys(IConfiguration configuration) =>
-        configuration.GetSection(Name).GetChildren().Select(static setting => setting.Path);
+        ServerSettingsIn(configuration).Select(static setting => setting.Path);
+
+    /// <summary>Returns the items of a setting that is an array, or a text with commas.</summary>
+    public static string[] ListOf(IConfiguration configuration, string path)
+    {
+        var values = configuration.GetSection(path).AsEnumerable().Select(static item => item.Value);
+        return string.Join(',', values).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+    }
+
+    /// <summary>Returns the data directory that the section names, even if the store is elsewhere.</summary>
+    public static IEnumerable<string> DataDirectories(IConfiguration configuration, string contentRoot) => ServerSettingsIn(configuration)
+        .Where(static setting => ByKey.GetValueOrDefault(Bare(setting.Key))?.Name == "data-dir" && setting.Value is { Length: > 0 })
+        .Select(setting => Path.GetFullPath(setting.Value!.Trim(), contentRoot));
 
     /// <summary>Returns the variables that the <c>granary</c> program would read, such as <c>ETCD_DATA_DIR</c>.</summary>
     public static IEnumerable<string> ServerVariables(IConfiguration configuration) => configuration.GetChildren()
@@ -79,6 +94,9 @@ internal static partial class SettingsSection
     // A quoted command matches as a whole, and so keeps its flags.
     public static string WithKeys(string message) =>
         FlagName().Replace(message, static match => ByKey.TryGetValue(Bare(match.Value), out var flag) ? KeyOf(flag) : match.Value);
+
+    private static IEnumerable<IConfigurationSection> ServerSettingsIn(IConfiguration configuration) =>
+        configuration.GetSection(Name).GetChildren().Where(static one => !OwnSettings.Contains(one.Path, StringComparer.OrdinalIgnoreCase));
 
     private static string Bare(string name) => string.Concat(name.Where(static letter => letter is not ('-' or '_')));
 

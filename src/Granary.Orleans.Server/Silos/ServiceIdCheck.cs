@@ -1,24 +1,24 @@
 using Granary.Client;
 using Granary.Orleans.Server.Deployments;
-using Granary.Orleans.Storage;
+using Grpc.Core;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 
 namespace Granary.Orleans.Server.Silos;
 
-/// <summary>Notices that every grain would start empty, because the store's state belongs to another <c>ServiceId</c>.</summary>
-/// <remarks>Several services may share a store, so that is only a warning, except for a replica that has moved from GranaryHost.</remarks>
-internal sealed partial class ServiceIdCheck(
+/// <summary>Gathers the evidence for an <see cref="EmptyStart"/> when a service starts in a store for the first time.</summary>
+internal sealed class ServiceIdCheck(
     Deployment deployment, IGranaryClient client, IOptions<ClusterOptions> cluster, ILogger<ServiceIdCheck> logger)
     : ILifecycleParticipant<ISiloLifecycle>
 {
-    private const string ServiceIdOfGranaryHost = "granary";
     private const string Root = "orleans/";
+    private const int MaxNamedServices = 10;
 
-    // Each ClusterId that was ever used has a folder too.
-    private const int MaxFolders = 200;
-
+    // Every start records the number of the service's queues, so a service without any state is known too.
+    private static readonly string[] StateFolders = ["storage", "reminders", "queues"];
     private static readonly RangeOptions FirstKey = new() { Limit = 1, KeysOnly = true };
+
+    private ulong _storeId;
 
     private string Own => cluster.Value.ServiceId;
 
@@ -26,59 +26,36 @@ internal sealed partial class ServiceIdCheck(
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        if (deployment is { Server.HasDataDirectory: true, IsTestCluster: false } && Own == ClusterOptions.DefaultServiceId)
+        // By this stage the silo has waited for its store, and has written nothing under its ServiceId.
+        if (!deployment.IsTest)
         {
-            lifecycle.Subscribe(nameof(ServiceIdCheck), ServiceLifecycleStage.RuntimeInitialize, RefuseStateOfGranaryHost);
+            lifecycle.Subscribe(nameof(ServiceIdCheck), ServiceLifecycleStage.RuntimeStorageServices, token =>
+                StartRetries.Run(() => Check(token), StartRetries.IsOutageOrShortage, logger, token));
         }
-
-        // By this stage the silo has waited for its store.
-        lifecycle.Subscribe(nameof(ServiceIdCheck), ServiceLifecycleStage.RuntimeStorageServices, WarnOfOtherState);
     }
 
-    [LoggerMessage(
-        1,
-        LogLevel.Warning,
-        "Every grain starts empty, because the store has no state for the ServiceId \"{Own}\". It has state for \"{Others}\". " +
-        "If that is this application's, set Orleans:ServiceId back to it.")]
-    private static partial void LogOtherState(ILogger logger, string own, string others);
-
-    [LoggerMessage(2, LogLevel.Debug, "Cannot check the store for the state of other services: {Reason}")]
-    private static partial void LogUnchecked(ILogger logger, string reason);
-
-    private async Task RefuseStateOfGranaryHost(CancellationToken cancellationToken)
+    private async Task<bool> Check(CancellationToken cancellationToken)
     {
-        if (await StartRetries.Run(IsHidden, static error => error.IsTransient, logger, cancellationToken))
+        if (await HasState(Own, cancellationToken))
         {
-            throw new OrleansConfigurationException(
-                $"The store has the grain state of GranaryHost. Set Orleans:ServiceId to \"{ServiceIdOfGranaryHost}\" to keep using it, " +
-                $"or to another name than \"{Own}\" to start without it.");
+            return true;
         }
 
-        async Task<bool> IsHidden() =>
-            await HasGrainState(ServiceIdOfGranaryHost, cancellationToken) && !await HasGrainState(Own, cancellationToken);
-    }
-
-    private async Task WarnOfOtherState(CancellationToken cancellationToken)
-    {
-        try
+        var start = new EmptyStart($"The service \"{Own}\"")
         {
-            if (!await HasState(Own, cancellationToken) && await FindServices(cancellationToken) is [_, ..] others)
-            {
-                LogOtherState(logger, Own, string.Join("\", \"", others));
-            }
-        }
-        catch (GranaryException failure)
-        {
-            // The instance's user may be limited to its own keys.
-            LogUnchecked(logger, failure.Message);
-        }
+            OtherServices = await FindServices(cancellationToken),
+            UnusedDirectories = deployment.ReplacedDirectories(),
+            Generation = $"{Own} {_storeId}",
+        };
+        var refusal = deployment.RefusalOf(start);
+        return refusal is null ? true : throw new OrleansConfigurationException($"Granary cannot start: {refusal}");
     }
 
     private async Task<List<string>> FindServices(CancellationToken cancellationToken)
     {
         List<string> services = [];
         var rest = KeyRange.Prefix(Root);
-        for (var i = 0; i < MaxFolders && await FirstKeyIn(rest, cancellationToken) is { } key; i++)
+        while (services.Count < MaxNamedServices && await FirstKeyIn(rest, cancellationToken) is { } key)
         {
             var folder = key[Root.Length..].Split('/')[0];
             var service = Uri.UnescapeDataString(folder);
@@ -93,13 +70,25 @@ internal sealed partial class ServiceIdCheck(
         return services;
     }
 
-    private async Task<bool> HasState(string service, CancellationToken cancellationToken) =>
-        await HasGrainState(service, cancellationToken)
-        || await FirstKeyIn(KeyRange.Prefix($"{Root}{Uri.EscapeDataString(service)}/reminders/"), cancellationToken) is not null;
+    private async Task<bool> HasState(string service, CancellationToken cancellationToken)
+    {
+        var keys = StateFolders.Select(folder => KeyRange.Prefix($"{Root}{Uri.EscapeDataString(service)}/{folder}/"));
+        var found = await Task.WhenAll(keys.Select(range => FirstKeyIn(range, cancellationToken)));
+        return Array.Exists(found, static key => key is not null);
+    }
 
-    private async Task<bool> HasGrainState(string service, CancellationToken cancellationToken) =>
-        await FirstKeyIn(KeyRange.Prefix(GranaryGrainStorage.PrefixOf(service)), cancellationToken) is not null;
-
-    private async Task<string?> FirstKeyIn(KeyRange keys, CancellationToken cancellationToken) =>
-        (await client.RangeAsync(keys, FirstKey, cancellationToken)).KeyValues is [var first] ? first.Key.ToString() : null;
+    // The instance's user may be limited to its own keys.
+    private async Task<string?> FirstKeyIn(KeyRange keys, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var read = await client.RangeAsync(keys, FirstKey, cancellationToken);
+            _storeId = read.ClusterId;
+            return read.KeyValues is [var first] ? first.Key.ToString() : null;
+        }
+        catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
+        {
+            return null;
+        }
+    }
 }

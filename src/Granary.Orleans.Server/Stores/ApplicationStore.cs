@@ -16,6 +16,7 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
 {
     private readonly IServiceProvider _services;
     private readonly Deployment _deployment;
+    private readonly NewStoreCheck _newStore;
     private readonly ILoggerFactory _loggers;
     private readonly ILogger _logger;
     private readonly string _clusterId;
@@ -29,6 +30,7 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
     {
         _services = services;
         _deployment = deployment;
+        _newStore = new NewStoreCheck(deployment, services.GetRequiredService<IHostEnvironment>());
         _loggers = loggers;
         _logger = loggers.CreateLogger("Granary");
         _clusterId = cluster.Value.ClusterId;
@@ -98,7 +100,7 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
             _watching = StopApplicationOnFailure(_memory.Watch(), lifetime);
         }
 
-        await (_deployment.DefaultDirectory?.HideFromGit(cancellationToken) ?? Task.CompletedTask);
+        _newStore.RecordStart();
     }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -135,7 +137,7 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
     private SupervisedServer StartServer()
     {
         var callTimeout = _services.GetRequiredService<IOptions<GranaryClientOptions>>().Value.CallTimeout;
-        var outer = new OuterHost(_loggers, SettingsSection.WithKeys);
+        var outer = new OuterHost(_loggers, SettingsSection.WithKeys, _newStore.Run);
 
         // A shared server outlives the log of the silo that has started it.
         return _deployment.IsTestCluster

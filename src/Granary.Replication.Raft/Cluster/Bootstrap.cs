@@ -96,7 +96,8 @@ public static partial class Bootstrap
                     break;
             }
 
-            if (!own.HasOrigin && !port.IsOpen)
+            // The others found a store once all have responded without data, so a member that objects stays silent.
+            if (!own.HasOrigin && !port.IsOpen && options.FoundingRefusal is null)
             {
                 EmptyMemberGate.Serve(port, options.Security, logger);
             }

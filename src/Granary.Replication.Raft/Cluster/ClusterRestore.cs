@@ -41,7 +41,7 @@ public static class ClusterRestore
                 return false;
             }
 
-            if (Obstacle(responses, options.InitialClusterWait - options.Clock.GetElapsedTime(started)) is not { } obstacle)
+            if (Obstacle(responses, options.InitialClusterWait, options.Clock.GetElapsedTime(started)) is not { } obstacle)
             {
                 return true;
             }
@@ -64,7 +64,7 @@ public static class ClusterRestore
     private static string RestorerOf(RaftEngineOptions options) =>
         options.InitialCluster.Members.Select(static member => member.Name).Min(StringComparer.Ordinal)!;
 
-    private static string? Obstacle(IReadOnlyList<Discovery.Response> responses, TimeSpan waitLeft)
+    private static string? Obstacle(IReadOnlyList<Discovery.Response> responses, TimeSpan wait, TimeSpan waited)
     {
         if (responses.FirstOrDefault(static response => response.State is not null) is { } founder)
         {
@@ -73,15 +73,15 @@ public static class ClusterRestore
 
         var silent = responses.Where(static response => response.Failure is not null).ToList();
         var hasMajority = 2 * silent.Count < responses.Count + 1;
-        if (silent.Count == 0 || (hasMajority && waitLeft <= TimeSpan.Zero))
+        if (silent.Count == 0 || (hasMajority && waited >= wait))
         {
             return null;
         }
 
         var names = string.Join(", ", silent.Select(static response => response.Name));
-        var outlook = hasMajority
-            ? $"Without a response, it starts in {Math.Ceiling(waitLeft.TotalSeconds)} s; --initial-cluster-wait changes that wait"
-            : "It needs a response from a majority of the members";
+        var outlook = !hasMajority ? "It needs a response from a majority of the members"
+            : wait == TimeSpan.MaxValue ? "Start those members too. If they are lost with their data, set --initial-cluster-wait to 0"
+            : $"Without a response, it starts in {Math.Ceiling((wait - waited).TotalSeconds)} s; --initial-cluster-wait changes that wait";
         return $"the restore waits, because {names} may have a store ({silent.Failures()}). {outlook}";
     }
 }

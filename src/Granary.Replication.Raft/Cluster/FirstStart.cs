@@ -129,6 +129,11 @@ internal sealed class FirstStart(RaftEngineOptions options, ClusterState own)
     {
         var wait = options.InitialClusterWait;
         var silent = responses.Where(static response => response.Failure is not null).ToList();
+        if (options.FoundingRefusal is { } refusal)
+        {
+            return silent.Count == 0 ? throw new EngineFailedException(refusal) : new Wait($"{refusal} No response: {silent.Failures()}");
+        }
+
         if (silent.Count == 0 || own.HasOrigin || wait <= TimeSpan.Zero)
         {
             return found;
@@ -140,10 +145,11 @@ internal sealed class FirstStart(RaftEngineOptions options, ClusterState own)
             return found with { Warning = $"there was no response from {names} within --initial-cluster-wait" };
         }
 
-        var left = (long)Math.Ceiling((wait - waited).TotalSeconds);
-        return new Wait(
-            $"this member has no data, and {names} may have a store ({silent.Failures()}). Without a response, it creates an empty one " +
-            $"in {left} s; --initial-cluster-wait changes that wait");
+        var outlook = wait == TimeSpan.MaxValue
+            ? "Start those members too, or leave them out of --initial-cluster if the store is new"
+            : $"Without a response, it creates an empty one in {Math.Ceiling((wait - waited).TotalSeconds)} s; " +
+                "--initial-cluster-wait changes that wait";
+        return new Wait($"this member has no data, and {names} may have a store ({silent.Failures()}). {outlook}");
     }
 
     internal abstract record Step;

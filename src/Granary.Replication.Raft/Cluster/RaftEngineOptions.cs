@@ -25,6 +25,9 @@ public sealed record RaftEngineOptions
     /// <summary>How long a founder without data waits for listed members that do not respond, because they may have a store.</summary>
     public TimeSpan InitialClusterWait { get; init; }
 
+    /// <summary>Why this member must not found an empty store, or null. It may still join one.</summary>
+    public string? FoundingRefusal { get; init; }
+
     /// <summary>Replaces the flags in a logged message with the names under which the operator sets them.</summary>
     public Func<string, string> WithSettingNames { get; init; } = static message => message;
 

@@ -14,7 +14,7 @@ public sealed class ReplicaCountTests : WebTest
     [Fact]
     public async Task Instances_without_data_wait_for_the_single_instance_and_serve_its_state()
     {
-        var single = await Start("Granary:DataDir=data0");
+        var single = await Start("Granary:Name=i0", "Granary:DataDir=data0");
         await Cart(single, "a").Add();
         await Stop(single);
 
@@ -23,7 +23,7 @@ public sealed class ReplicaCountTests : WebTest
             "both wait", () => Task.FromResult(Log.CountOf("no data, and i0 may have a store") >= 2), Extended, Cancellation);
         var apps = await Task.WhenAll([StartReplica(0, of: 3), .. joining]);
 
-        Assert.NotEqual(0, Log.CountOf("Granary:InitialClusterWait changes that wait"));
+        Assert.NotEqual(0, Log.CountOf("Start those members too"));
         foreach (var app in apps)
         {
             await Cart(app, "a").Add();
@@ -31,6 +31,20 @@ public sealed class ReplicaCountTests : WebTest
 
         Assert.Equal(4, await Cart(apps[1], "a").Count());
         Assert.Equal(3, (await GrainsOf(apps[2]).GetGrain<IManagementGrain>(0).GetHosts(onlyActive: true, Cancellation)).Count);
+    }
+
+    [Fact]
+    public async Task A_founder_whose_directory_is_mistyped_lets_no_other_create_a_store()
+    {
+        await Stop(await Start("Granary:Name=i0", "Granary:DataDir=original"));
+        var mistyped = StartReplica(0, of: 2);
+        await Eventually.Holds("it objects", () => Task.FromResult(Log.CountOf("would start empty") > 0), Extended, Cancellation);
+
+        var other = StartReplica(1, of: 2);
+
+        await Assert.ThrowsAsync<OrleansConfigurationException>(() => mistyped);
+        Assert.Equal(1, await Cart(await StartReplica(0, of: 2, "Granary:DataDir=original"), "a").Add());
+        Assert.Equal(2, await Cart(await other, "a").Add());
     }
 
     [Fact]

@@ -47,6 +47,11 @@ spec:
           valueFrom: { configMapKeyRef: { name: {{ $name }}-cluster, key: initialCluster } }
         - name: ETCD_INITIAL_CLUSTER_STATE
           valueFrom: { configMapKeyRef: { name: {{ $name }}-cluster, key: fixedClusterState, optional: true } }
+        {{- if not (has "initial-cluster-wait" (include "granary.extraFlags" . | fromJsonArray)) }}
+        # A pod with an empty volume founds no cluster while another, which may have the data, is down.
+        - name: GRANARY_INITIAL_CLUSTER_WAIT
+          value: forever
+        {{- end }}
         {{- if and .Values.zoneFrom (not (has "zone" (include "granary.extraFlags" . | fromJsonArray))) }}
         # Empty if the pod lacks the field. An image without zones would refuse the flag, but ignores the variable.
         - name: GRANARY_ZONE
