@@ -1,4 +1,5 @@
 using Granary.Orleans.Server.Deployments;
+using Granary.Platform;
 
 namespace Granary.Application.Tests;
 
@@ -74,7 +75,7 @@ public sealed class EmptyStartTests
     [Needs(Need.Linux)]
     public void A_directory_lasts_unless_a_deployment_replaces_it(string directory, bool isDefault, string? reason, params string[] mounts)
     {
-        var lifetime = new DirectoryLifetime(IsFromSource: false, "/app", mounts);
+        var lifetime = new DirectoryLifetime(IsFromSource: false, "/app", [.. mounts.Select(SystemMount.Parse)]);
 
         var found = lifetime.WhyShort(directory, isDefault);
 
@@ -90,7 +91,7 @@ public sealed class EmptyStartTests
         var root = Directory.CreateTempSubdirectory("granary-link-");
         var program = root.CreateSubdirectory("release").FullName;
         Directory.CreateSymbolicLink(Path.Combine(program, "shared"), root.CreateSubdirectory("shared").FullName);
-        var lifetime = new DirectoryLifetime(IsFromSource: false, program, [Host]);
+        var lifetime = new DirectoryLifetime(IsFromSource: false, program, [SystemMount.Parse(Host)]);
 
         Assert.Null(lifetime.WhyShort(Path.Combine(program, "shared", "data"), isDefault: false));
         Assert.NotNull(lifetime.WhyShort(Path.Combine(program, "own", "data"), isDefault: false));

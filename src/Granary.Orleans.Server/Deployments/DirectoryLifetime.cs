@@ -1,13 +1,13 @@
+using Granary.Platform;
+
 namespace Granary.Orleans.Server.Deployments;
 
 /// <summary>Recognizes the data directories that a deployment replaces.</summary>
 /// <param name="IsFromSource">Whether the program runs from its project, as with <c>dotnet run</c>.</param>
 /// <param name="ProgramDirectory">The folder of the program's files.</param>
-/// <param name="MountInfo">The lines of Linux's <c>/proc/self/mountinfo</c>; empty on other systems.</param>
-internal sealed record DirectoryLifetime(bool IsFromSource, string ProgramDirectory, IReadOnlyList<string> MountInfo)
+/// <param name="Mounts">The file systems of the process.</param>
+internal sealed record DirectoryLifetime(bool IsFromSource, string ProgramDirectory, IReadOnlyList<SystemMount> Mounts)
 {
-    private const string MountInfoFile = "/proc/self/mountinfo";
-
     // A project's output is in bin/CONFIGURATION/FRAMEWORK, perhaps with a runtime below.
     private const int MaxOutputDepth = 4;
 
@@ -18,7 +18,7 @@ internal sealed record DirectoryLifetime(bool IsFromSource, string ProgramDirect
 
         // The SDK names the source file of a program without a project.
         var isFromSource = AppContext.GetData("EntryPointFilePath") is not null || projectFolders.Any(HasProject);
-        return new DirectoryLifetime(isFromSource, program, File.Exists(MountInfoFile) ? File.ReadAllLines(MountInfoFile) : []);
+        return new DirectoryLifetime(isFromSource, program, SystemMount.OfProcess());
     }
 
     /// <summary>Returns why a directory will not outlast a deployment, or null if nothing shows that.</summary>
@@ -32,8 +32,7 @@ internal sealed record DirectoryLifetime(bool IsFromSource, string ProgramDirect
         }
 
         var path = RealPath(directory);
-        var mount = MountInfo.Select(Mount.Parse).Where(one => IsWithin(path, one.Point)).OrderBy(static one => one.Point.Length)
-            .LastOrDefault();
+        var mount = Mounts.Where(one => IsWithin(path, one.Point)).OrderBy(static one => one.Point.Length).LastOrDefault();
         if (mount is { Point: "/", Type: "overlay" })
         {
             return "it is in the container's own file system";
@@ -74,15 +73,5 @@ internal sealed record DirectoryLifetime(bool IsFromSource, string ProgramDirect
 
         var inRealParent = new DirectoryInfo(Path.Combine(RealPath(folder.Parent.FullName), folder.Name));
         return inRealParent.LinkTarget is null ? inRealParent.FullName : RealPath(inRealParent.ResolveLinkTarget(true)!.FullName);
-    }
-
-    private sealed record Mount(string Root, string Point, string Type)
-    {
-        // The fields are those of proc_pid_mountinfo(5). A variable number of optional ones ends with a hyphen.
-        public static Mount Parse(string line)
-        {
-            var fields = line.Split(' ');
-            return new Mount(fields[3], fields[4].Replace(@"\040", " ", StringComparison.Ordinal), fields[Array.IndexOf(fields, "-") + 1]);
-        }
     }
 }
