@@ -84,7 +84,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
                 await Bootstrap.Begin(options, port, store, logger, cancellationToken);
             }
 
-            member = await OpenMember(options, port, logger);
+            member = await OpenMember(options, port, logger, cancellationToken);
         }
         catch when (options.Host is null)
         {
@@ -169,17 +169,14 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     private bool IsInTouch => _member.Registered.IsCompleted
         && (_member.RaftLeader.Won is not null || _member.Contact.LastMatch.IsWithin(_member.Options.Times.ElectionTimeout));
 
-    private static async Task<RaftMember> OpenMember(RaftEngineOptions options, PeerPort port, ILogger logger)
+    private static async Task<RaftMember> OpenMember(
+        RaftEngineOptions options, PeerPort port, ILogger logger, CancellationToken cancellationToken)
     {
         var identity = options.Directory.ReadIdentity();
         var log = options.Directory.OpenLog(options.Journal, logger);
         try
         {
-            if (options.ForcesNewCluster)
-            {
-                await Bootstrap.ForceNewCluster(options, identity, log, logger);
-            }
-
+            await ForcedRecovery.RunOnce(options, identity, log, logger, cancellationToken);
             IPortBinding binding = options.Host is { } host
                 ? new SharedPortBinding(port, identity.Cluster.ClusterId, host)
                 : new OwnPortBinding(port, logger);

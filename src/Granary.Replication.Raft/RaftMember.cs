@@ -120,6 +120,8 @@ internal sealed class RaftMember : IAsyncDisposable
     {
         ClusterVersion.Require(View.Known.Version);
         await new OtherStoreCheck(Options, Identity, View.Latest, _logger).RefuseCopy(cancellationToken);
+        var soleVoter = new SoleVoterCheck(Options, Id, Log, View, _listed);
+        await soleVoter.Run(isLeading: false, cancellationToken);
         var storing = Lifetime.Run(StoreElectionTimeout);
         _background.Add(storing);
         if (Options.Times.ElectionTimeout > _raft.PreviousElectionTimeout)
@@ -154,7 +156,10 @@ internal sealed class RaftMember : IAsyncDisposable
         // The port is open by now, so of two members that start concurrently, at least one finds the other.
         if (_listed.IsCurrent)
         {
-            await new OtherStoreCheck(Options, Identity, View.Latest, _logger).Run(cancellationToken);
+            await Task.WhenAll(
+                new OtherStoreCheck(Options, Identity, View.Latest, _logger).Run(cancellationToken),
+                soleVoter.Run(isLeading: true, cancellationToken));
+            _background.Add(Lifetime.Run(soleVoter.Repeat));
         }
     }
 

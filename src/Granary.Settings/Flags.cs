@@ -73,7 +73,7 @@ internal static class Flags
                 (o, v) => o with { Raft = o.Raft with { InitialClusterWait = ClusterWait(v) } }, IsOwn: true),
             new("strict-reconfig-check", "", "Reject adding or removing a member if that endangers the quorum (default: true).",
                 (o, v) => o with { Raft = o.Raft with { ChecksReconfiguration = FlagValues.Bool(v) } }),
-            new("force-new-cluster", "", "Remove all other members at this start, to recover from the loss of the quorum (default: false).",
+            new("force-new-cluster", "", "Remove all other members once, to recover from the loss of the quorum (default: false).",
                 (o, v) => o with { Raft = o.Raft with { ForcesNewCluster = FlagValues.Bool(v) } }),
             new("read-replica", "", "Join a Raft cluster as a member that serves all requests but does not vote (default: false).",
                 (o, v) => o with { Raft = o.Raft with { IsReadReplica = FlagValues.Bool(v) } }, IsOwn: true),

@@ -19,9 +19,8 @@ internal sealed partial class ServerRestart(ILogger logger)
     /// <summary>Whether the log fails only because the replica is outdated. The next start seeds it again.</summary>
     public bool RepairsLog => _repairsLog;
 
-    /// <summary>The settings for the next server, without those that apply once per process.</summary>
-    public static ServerOptions OptionsAfter(ServerOptions options) =>
-        options with { Advisories = [], Raft = options.Raft with { ForcesNewCluster = false } };
+    /// <summary>The settings for the next server, without the advisories that the process has logged.</summary>
+    public static ServerOptions OptionsAfter(ServerOptions options) => options with { Advisories = [] };
 
     public void Request(string reason)
     {

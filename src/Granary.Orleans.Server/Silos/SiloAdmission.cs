@@ -7,7 +7,7 @@ using Orleans.Configuration;
 namespace Granary.Orleans.Server.Silos;
 
 /// <summary>Prepares the join of a silo whose process has a durable replica.</summary>
-internal sealed partial class SiloAdmission(
+internal sealed class SiloAdmission(
     Deployment deployment, IGranaryClient client, IOptions<ClusterOptions> cluster, ILocalSiloDetails silo, ILogger<SiloAdmission> logger,
     IMembershipTable table) : ILifecycleParticipant<ISiloLifecycle>
 {
@@ -15,36 +15,21 @@ internal sealed partial class SiloAdmission(
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        if (deployment is { Server.HasDataDirectory: true, IsTestCluster: false })
+        if (deployment is { Server.HasDataDirectory: true, IsTestCluster: false } && table is GranaryMembershipTable)
         {
             lifecycle.Subscribe(nameof(SiloAdmission), ServiceLifecycleStage.RuntimeInitialize, token =>
                 StartRetries.Run(() => Prepare(token), StartRetries.IsOutageOrShortage, logger, token));
         }
     }
 
-    [LoggerMessage(
-        1,
-        LogLevel.Warning,
-        "The silos find each other by {Table}. Grains lose state unless exactly the silos of one cluster share this store. " +
-        "To ensure that, remove UseLocalhostClustering() or the like.")]
-    private static partial void LogOtherTable(ILogger logger, string table);
-
     private async Task<bool> Prepare(CancellationToken cancellationToken)
     {
-        if (table is GranaryMembershipTable)
-        {
-            await RetireDiscardedMembers(cancellationToken);
-            await RetirePredecessor(cancellationToken);
-        }
-        else
-        {
-            LogOtherTable(logger, table.GetType().Name);
-        }
-
+        await RetireDiscardedMembers(cancellationToken);
+        await RetirePredecessor(cancellationToken);
         return true;
     }
 
-    // A forced start has removed all other members. Orleans would wait a minute and a half for their silos.
+    // A forced start has removed members. Orleans would wait a minute and a half for their silos.
     private async Task RetireDiscardedMembers(CancellationToken cancellationToken)
     {
         if (!deployment.Server!.Raft.ForcesNewCluster)
@@ -54,9 +39,11 @@ internal sealed partial class SiloAdmission(
 
         var keys = new MembershipKeys(cluster.Value.ClusterId);
         var read = await client.RangeAsync(keys.All, cancellationToken: cancellationToken);
-        foreach (var last in new ListedSilos(keys, read.KeyValues).SiloOfMember.Values)
+        var members = await client.Administration.ListMembersAsync(cancellationToken);
+        var silos = new ListedSilos(keys, read.KeyValues).SiloOfMember;
+        foreach (var discarded in silos.Keys.Except(members.Select(static member => member.Id)))
         {
-            await table.Retire(last, silo.SiloAddress, cancellationToken);
+            await table.Retire(silos[discarded], silo.SiloAddress, cancellationToken);
         }
     }
 

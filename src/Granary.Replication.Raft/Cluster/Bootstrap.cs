@@ -14,9 +14,6 @@ namespace Granary.Replication.Raft.Cluster;
 /// <summary>The ways in which a data directory becomes that of a member: by founding a cluster, by joining one, or by growing from a single server.</summary>
 public static partial class Bootstrap
 {
-    // Exceeds the changes that the lost members can have made, so that none of their states is taken for a later one.
-    private const long ForcedSequenceJump = 1 << 20;
-
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Makes a new or restored store that of a founding member.</summary>
@@ -104,82 +101,8 @@ public static partial class Bootstrap
         }
     }
 
-    /// <summary>Removes all other members without a quorum. Every entry in this member's log counts as committed.</summary>
-    internal static async Task ForceNewCluster(RaftEngineOptions options, Identity identity, RaftLog log, ILogger logger)
-    {
-        var state = new ClusterView(log, identity.Cluster).Latest.Clone();
-        if (identity.IsWitness || log.Base.Index == 0 || state.Find(identity.MemberId) is not { } self)
-        {
-            throw new EngineFailedException("--force-new-cluster needs the data directory of a member with a replica, but this one is a witness or has never caught up");
-        }
-
-        var others = state.Members.Where(row => row.Id != self.Id).ToList();
-        ForceStores(state, self.Id, logger);
-        others.ForEach(row => state.RemoveMember(row.Id));
-        self.IsLearner = false;
-        self.IsLeaving = false;
-        state.Sequence = state.Sequence + ForcedSequenceJump;
-        self.PeerUrls.Clear();
-        self.PeerUrls.Add(options.PeerUrls);
-        await log.ForceSoleVoter(self.Id, EntryPayload.OfState(state));
-        if (options.Host is null)
-        {
-            LogForced(logger, others.Count);
-        }
-
-        if (others.Count > 0)
-        {
-            var groups = log.Read(log.Base.Index + 1, log.LastIndex, long.MaxValue).Entries.Select(EntryPayload.GroupOf);
-            var lastRecord = groups.Max(static group => group?.Last) ?? EntryPayload.LastRecordOf(log.Base);
-            var names = others.Select(static row => $"{(row.IsWitness ? "witness" : "member")} {row.Name} ({row.Id:x})");
-            LogDiscarded(logger, lastRecord.Value, string.Join(", ", names));
-        }
-    }
-
-    // A refusal would leave no way out: without a quorum, no store can be moved or purged. No directory is deleted.
-    private static void ForceStores(ClusterState state, ulong self, ILogger logger)
-    {
-        foreach (var store in state.Stores)
-        {
-            var hosts = store.Replicas.Where(replica => replica.Host != self).Select(replica => state.NameOf(replica.Host));
-            var others = string.Join(", ", hosts);
-            if (!store.TryForce(self))
-            {
-                LogStranded(logger, store.Name, store.Id, others);
-            }
-            else if (others.Length > 0)
-            {
-                LogRecovered(logger, store.Name, store.Id, others);
-            }
-        }
-    }
-
-    [LoggerMessage(
-        12,
-        LogLevel.Error,
-        "--force-new-cluster leaves the store {Store} without a replica. Its only data is in stores/{Id:x16} on {Members}: " +
-        "keep those directories, and see \"Lost quorum\" in the manual of named stores.")]
-    private static partial void LogStranded(ILogger logger, string store, ulong id, string members);
-
-    [LoggerMessage(
-        13,
-        LogLevel.Warning,
-        "--force-new-cluster continues the store {Store} from this member's replica. stores/{Id:x16} on {Members} may have later writes, " +
-        "whose revisions are used again. To prevent that, create the store again from a snapshot, with --bump-revision.")]
-    private static partial void LogRecovered(ILogger logger, string store, ulong id, string members);
-
     [LoggerMessage(14, LogLevel.Warning, "Creating a new, empty store: {Reason}")]
     private static partial void LogFoundedWithout(ILogger logger, string reason);
-
-    [LoggerMessage(10, LogLevel.Warning, "--force-new-cluster has removed {Count} other members. Remove the flag now: it does the same at every start.")]
-    private static partial void LogForced(ILogger logger, int count);
-
-    [LoggerMessage(
-        11,
-        LogLevel.Warning,
-        "--force-new-cluster keeps this member's log up to index {Record}. It discards every later write, even an acknowledged one, " +
-        "in the logs of {Members}. The revisions of those writes are used again.")]
-    private static partial void LogDiscarded(ILogger logger, long record, string members);
 
     // The replica only chooses its ID here. It adds itself when it registers, which a crash can interrupt without leaving a member behind.
     private static async Task BeginAsReadReplica(
@@ -217,8 +140,16 @@ public static partial class Bootstrap
         $"the data directory has a store but no {Path.GetFileName(options.Directory.Path)} folder, so it cannot join a cluster: " +
         "start with an empty data directory");
 
-    private static Identity NewIdentity(RaftEngineOptions options, ulong memberId, ClusterState cluster) =>
-        new() { MemberId = memberId, DirectoryId = RandomId.New(), IsWitness = options.IsWitness, Cluster = cluster };
+    private static Identity NewIdentity(RaftEngineOptions options, ulong memberId, ClusterState cluster) => new()
+    {
+        MemberId = memberId,
+        DirectoryId = RandomId.New(),
+        IsWitness = options.IsWitness,
+        Cluster = cluster,
+
+        // A member that joins, or founds an empty store, has nothing to recover.
+        IsForceSpent = options.ForcesNewCluster && (options.IsJoining || !cluster.HasOrigin || cluster.Find(memberId) is null),
+    };
 
     private static Task Found(RaftEngineOptions options, ClusterState cluster) => options.Directory.Create(
         NewIdentity(options, options.InitialCluster.IdOf(options.Name), cluster),

@@ -28,6 +28,10 @@ internal static class MemberErrors
         $"If that directory is lost, run `etcdctl member remove {id:x}`, then {Rejoin(options)}" +
         (options.Host is null ? $". If most members have lost theirs, no removal can succeed: {KeepData}" : "");
 
+    public static string Outdated(RaftEngineOptions options, ulong id, string other) =>
+        $"the data directory is from before the cluster grew, and {other} has later data. Mount this member's current volume. " +
+        $"If that is lost, run `etcdctl member remove {id:x}`, then {Rejoin(options)}";
+
     /// <summary>Why two processes with the same cluster and member IDs refuse each other.</summary>
     public static string OtherDirectory(string finding) =>
         $"{finding}. If most members have lost their data, they may have created a second store: {KeepData}";

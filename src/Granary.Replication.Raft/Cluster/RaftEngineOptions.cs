@@ -60,7 +60,7 @@ public sealed record RaftEngineOptions
     /// <summary>Whether this member adds itself to the cluster as a learner that serves clients.</summary>
     public bool IsReadReplica { get; init; }
 
-    /// <summary>Whether the start removes all other members, without a quorum.</summary>
+    /// <summary>Whether the start removes all other members, without a quorum. See <see cref="ForcedRecovery"/>.</summary>
     public bool ForcesNewCluster { get; init; }
 
     /// <summary>Whether a change of members is rejected if it endangers the quorum.</summary>

@@ -57,6 +57,35 @@ public sealed class ListedMemberTests : RaftTest
             hasRegistered ? (await MembersOf(first)).Count == 2 : Directory.Exists(Path.Combine(second.DataDirectory, "raft"));
     }
 
+    [Theory]
+    [InlineData("embedded", false)]
+    [InlineData("raft", false)]
+    [InlineData("embedded", true)]
+    public async Task A_directory_from_before_the_growth_ends_when_it_meets_the_others(string engine, bool startsFirst)
+    {
+        var group = NewGroup(Waits);
+        var (first, others) = (group.Prepare(3)[0], group.Servers.Skip(1).ToList());
+        var old = Path.Combine(first.Home, "old");
+        await WriteAlone(first, "1", $"--engine={engine}");
+        FileSystem.CopyDirectory(first.DataDirectory, old);
+        await group.StartAll(Cancellation);
+        await AssertVoters(group, 3);
+        await Write(first, "a", "2");
+        await Task.WhenAll(group.Servers.Take(startsFirst ? 3 : 1).Select(static server => server.Kill(Cancellation)));
+        Directory.Delete(first.DataDirectory, recursive: true);
+        Directory.Move(old, first.DataDirectory);
+
+        if (startsFirst)
+        {
+            await first.StartAgain(Cancellation);
+            await Task.WhenAll(others.Select(static server => server.StartAgain(Cancellation)));
+            await first.Ended("it has met the others", Cancellation);
+        }
+
+        await AssertRefused(first, "from before the cluster grew", "etcdctl member remove");
+        Assert.Equal("2", await Read(others[0], "a"));
+    }
+
     [Fact]
     public async Task Three_members_grow_to_five_once_one_of_them_lists_the_others()
     {
