@@ -49,6 +49,7 @@ public static class GranarySiloExtensions
         SiloEndpoints.AddTo(services);
         SiloAdmission.AddTo(services);
         ServiceIdCheck.AddTo(services);
+        SharedStoreCheck.AddTo(services);
         SiloExit.AddTo(services);
         InterruptedStart.AddTo(services);
         UnstoppedSilo.AddTo(services);

@@ -38,9 +38,9 @@ internal sealed partial class ForeignSilos(
 
     public static void AddTo(IServiceCollection services)
     {
-        if (!services.Any(static service => service.ServiceType == typeof(SameStoreService.Client)))
+        if (!services.Any(static service => service.ImplementationType == typeof(ForeignSilos)))
         {
-            services.AddGrainService<SameStoreService>().AddSingleton<SameStoreService.Client>();
+            SameStoreService.AddTo(services);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ForeignSilos>();
             ExitDetector.AddTo(services);
         }

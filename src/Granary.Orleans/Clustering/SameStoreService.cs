@@ -1,7 +1,9 @@
 using Granary.Client;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Runtime.Services;
 
@@ -13,6 +15,14 @@ internal sealed class SameStoreService(
     : GrainService(id, silo, loggers), ISameStoreService
 {
     private readonly MembershipKeys _keys = new(cluster.Value.ClusterId);
+
+    public static void AddTo(IServiceCollection services)
+    {
+        if (!services.Any(static service => service.ServiceType == typeof(Client)))
+        {
+            services.AddGrainService<SameStoreService>().AddSingleton<Client>();
+        }
+    }
 
     public async Task<bool> HasOriginOf(SiloAddress starting, CancellationToken cancellationToken) =>
         await client.GetAsync(_keys.Origin(starting), cancellationToken) is not null;
