@@ -163,11 +163,14 @@ public sealed class UseGranaryTests : WebTest
         await using var admin = new GranaryClient(new GranaryClientOptions { Endpoints = { StoreUrl }, CallTimeout = Generous });
 
         await admin.Administration.AddMemberAsync([peers[1]], isLearner: true, Cancellation);
+
+        // The unsaved item is checked before the second silo joins, because Orleans can activate a grain twice during a join.
+        Assert.Equal(2, await Cart(first, "a").Add());
         var second = await Start(
             "Granary:Name=b", $"Granary:ListenPeerUrls={peers[1]}", "Granary:ListenClientUrls=http://127.0.0.1:0",
             $"Granary:InitialCluster:0=a={peers[0]}", $"Granary:InitialCluster:1=b={peers[1]}", "Granary:InitialClusterState=existing");
 
-        Assert.Equal(2, await Cart(second, "a").Add());
+        Assert.Equal(2, await Cart(second, "a").Count());
         await Task.WhenAll(Enumerable.Range(0, 20).Select(order => Ship(first, $"{order}")));
     }
 
