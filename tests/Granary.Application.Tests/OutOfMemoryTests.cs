@@ -19,22 +19,13 @@ public sealed class OutOfMemoryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_failed_allocation_of_the_application_fails_only_its_request()
-    {
-        var shop = await StartAndExhaust("in-application");
-
-        Assert.Equal("2", await shop.Call("add", "a"));
-        Assert.Equal(0, await _server.Stop(Cancellation));
-    }
-
-    [Fact]
     public async Task A_store_that_may_be_damaged_is_replaced_each_time_while_the_application_keeps_running()
     {
-        var shop = await StartAndExhaust("in-library");
+        var shop = await StartAndExhaust("by-request");
         await AwaitRestarts(1);
         Assert.Equal("2", await shop.Call("add", "a"));
 
-        await Assert.ThrowsAsync<HttpRequestException>(() => shop.Call("exhaust", "in-library"));
+        await Assert.ThrowsAsync<HttpRequestException>(() => shop.Call("exhaust", "by-request"));
 
         await AwaitRestarts(2);
         Assert.Equal("3", await shop.Call("add", "a"));

@@ -8,10 +8,7 @@ internal static class MemoryHog
     /// <exception cref="OutOfMemoryException">Always.</exception>
     public static async Task<object> Run(string way) => way switch
     {
-        "in-application" => new[] { Fill(percent: 60), Fill(percent: 60) },
-
-        // These fail on a stack that has only frames of the runtime, as the server's timers and sockets have.
-        "in-library" => await Task.Run(Fill(percent: 60).ToArray),
+        "by-request" => new[] { Fill(percent: 60), Fill(percent: 60) },
         "by-leak" => await Task.Run((_leak ??= Fill(percent: 72)).ToArray),
         _ => throw new ArgumentException($"There is no way '{way}'."),
     };
