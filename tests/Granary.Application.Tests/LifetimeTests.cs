@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Granary.Client;
 using Granary.TestShop;
+using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
@@ -130,7 +131,7 @@ public sealed class LifetimeTests : WebTest
         }
     }
 
-    private static async Task AddUnsavedAt(IHost app, string cart)
+    private static async Task AddUnsavedAt(WebApplication app, string cart)
     {
         var silo = app.Services.GetRequiredService<ILocalSiloDetails>();
         RequestContext.Set(IPlacementDirector.PlacementHintKey, silo.SiloAddress);

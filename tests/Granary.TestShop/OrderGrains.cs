@@ -24,7 +24,7 @@ internal sealed class InvoiceGrain(IGranaryClient store) : Grain, IGrainWithStri
     private Task Receive(Commit commit, StreamSequenceToken? token) =>
         Task.WhenAll(commit.Events.Select(change => Record(change.Kv.Key.ToStringUtf8())));
 
-    private Task Record(string key)
+    private Task<PutResult> Record(string key)
     {
         var order = this.GetPrimaryKeyString();
         return store.PutAsync(key == $"orders/{order}" ? $"billed/{order}" : $"amended/{order}", "");

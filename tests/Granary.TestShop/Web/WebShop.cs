@@ -51,7 +51,7 @@ internal static class WebShop
         return Environment.ExitCode;
     }
 
-    private static void ConfigureLifetime(ISiloBuilder silo, IConfiguration settings)
+    private static void ConfigureLifetime(ISiloBuilder silo, ConfigurationManager settings)
     {
         if (Seconds(settings, "SHOP_PROBE_SECONDS") is { } probe)
         {
@@ -85,7 +85,7 @@ internal static class WebShop
         }
     }
 
-    private static TimeSpan? Seconds(IConfiguration settings, string name) =>
+    private static TimeSpan? Seconds(ConfigurationManager settings, string name) =>
         settings.GetValue<int?>(name) is { } seconds ? TimeSpan.FromSeconds(seconds) : null;
 
     // The first argument is the server's command.
