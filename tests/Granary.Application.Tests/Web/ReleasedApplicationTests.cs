@@ -45,7 +45,7 @@ public sealed class ReleasedApplicationTests
 
         var (_, output) = await server.StartExpectingRefusal(Cancellation);
 
-        Assert.Contains("Set Orleans:ServiceId to \"granary\"", output, StringComparison.Ordinal);
+        Assert.Contains("The store has state for \"granary\"", output, StringComparison.Ordinal);
     }
 
     [Theory]
