@@ -50,6 +50,7 @@ public static class GranarySiloExtensions
         SiloAdmission.AddTo(services);
         ServiceIdCheck.AddTo(services);
         SharedStoreCheck.AddTo(services);
+        Rehearsal.AddTo(services);
         SiloExit.AddTo(services);
         InterruptedStart.AddTo(services);
         UnstoppedSilo.AddTo(services);

@@ -38,6 +38,9 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     public ulong MemberId => _member.Id;
 
+    /// <summary>The revision to which the last forced recovery of this member raises the store; 0 for none.</summary>
+    public long RecoveryRevision => _member.Identity.RecoveryRevision;
+
     public IMemberRegistry Members { get; }
 
     public ICertificateRegistry? Certificates => null;

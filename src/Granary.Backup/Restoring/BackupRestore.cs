@@ -16,6 +16,9 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
     /// <summary>The amount to add to the restored revision. Earlier revisions are then compacted.</summary>
     public ulong BumpRevision { get; init; }
 
+    /// <summary>The revision to which a lower one is bumped.</summary>
+    public long MinRevision { get; init; }
+
     public bool AuthDisabled { get; init; }
 
     /// <summary>A sentence to add to an error that names other points.</summary>
@@ -92,7 +95,8 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
         try
         {
             var point = ApplyChanges(plan, replay, startPhase("applying changes", plan.Changes.Sum(static file => file.Bytes)), cancellationToken);
-            return (replay.Complete(BumpRevision, AuthDisabled, cancellationToken), point);
+            var bump = Math.Max(BumpRevision, (ulong)Math.Max(0, MinRevision - point.Revision));
+            return (replay.Complete(bump, AuthDisabled, cancellationToken), point);
         }
         catch (InvalidOperationException exception)
         {

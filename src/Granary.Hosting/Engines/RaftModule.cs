@@ -4,6 +4,7 @@ using Granary.Replication.Engines;
 using Granary.Replication.Raft;
 using Granary.Replication.Raft.Cluster;
 using Granary.Settings;
+using Granary.Storage.Copies;
 
 namespace Granary.Hosting.Engines;
 
@@ -58,6 +59,12 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
         return await StartMember(resources, disk, cancellationToken);
     }
 
+    public override void AddStoreServices(IServiceCollection services)
+    {
+        base.AddStoreServices(services);
+        services.AddHostedService(provider => ActivatorUtilities.CreateInstance<RecoveryBump>(provider, Raft!.RecoveryRevision));
+    }
+
     /// <summary>Lets the other of two voters continue alone once this one has stopped, and returns whether it does.</summary>
     /// <remarks>Only an application does this. A server keeps etcd's rule that every write needs both.</remarks>
     public async Task<bool> ReleaseVote() => Server.Outer is not null && await Raft!.ReleaseVote();
@@ -78,6 +85,9 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
         {
             Host = host,
             FoundingRefusal = _foundingRefusal,
+            RecoveryRevision = host is null && Server.Outer is not null
+                ? RecoveryRevision.After(ReplicaCopy.StateOf(store)?.Revision ?? 0, DateTimeOffset.UtcNow)
+                : 0,
             FailsOverGrains = host is null && Server.FailsOverGrains,
         };
         var engine = Raft = resources.Add(await RaftEngine.Start(settings, Network.Port, store, Loggers, cancellationToken));

@@ -1,6 +1,7 @@
 using Granary.Backup;
 using Granary.Backup.Histories;
 using Granary.Backup.Restoring;
+using Granary.Backup.Targets;
 using Granary.Files;
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
@@ -48,14 +49,13 @@ internal sealed partial class RestoreAtStart(ServerContext server, PeerNetwork n
     [LoggerMessage(2, LogLevel.Information, "Restoring: {Phase}, {Percent} %")]
     private static partial void LogProgress(ILogger logger, string phase, long percent);
 
-    [LoggerMessage(3, LogLevel.Warning, "Restored {Point} from the backup. Remove {Setting} once all members run.")]
-    private static partial void LogRestored(ILogger logger, RestorePoint point, string setting);
+    [LoggerMessage(3, LogLevel.Warning, "Restored {Point} from the backup.")]
+    private static partial void LogRestored(ILogger logger, RestorePoint point);
 
     [LoggerMessage(4, LogLevel.Warning, "Restoring: {Warning}")]
     private static partial void LogDoubt(ILogger logger, string warning);
 
-    [LoggerMessage(
-        5, LogLevel.Warning, "Nothing is restored, because there is data. Remove {Setting}, or it applies to the next empty disk.")]
+    [LoggerMessage(5, LogLevel.Information, "Nothing is restored, because there is data. {Setting} applies only to an empty disk.")]
     private static partial void LogIgnored(ILogger logger, string setting);
 
     // The messages of the backup name the options of its commands.
@@ -109,7 +109,14 @@ internal sealed partial class RestoreAtStart(ServerContext server, PeerNetwork n
         try
         {
             using var reader = new BackupReader(url, _options.Backup.Key is { } key ? [key] : []);
-            var restore = new BackupRestore(reader, Select(reader.List(cancellationToken).Histories), target);
+            var histories = reader.List(cancellationToken).Histories;
+            var history = Select(histories);
+            RefuseBesideNewer(history, histories, url, cancellationToken);
+            var known = histories.SelectMany(static one => one.Windows).Select(static one => one.Last.Revision).DefaultIfEmpty().Max();
+            var restore = new BackupRestore(reader, history, target)
+            {
+                MinRevision = server.Outer is null ? 0 : RecoveryRevision.After(known, DateTimeOffset.UtcNow),
+            };
             DeleteFolder(directory.Store);
             DurableFiles.CreateDirectory(directory.Restore);
             result = restore.Into(StoreOptions(unfinished), Path.Combine(directory.Restore, "base.db"), StartPhase, cancellationToken);
@@ -126,7 +133,7 @@ internal sealed partial class RestoreAtStart(ServerContext server, PeerNetwork n
         }
 
         DurableFiles.RenameDirectory(unfinished, directory.Store);
-        LogRestored(_logger, result.Point, WithSettingNames("--restore-to"));
+        LogRestored(_logger, result.Point);
     }
 
     private History Select(IReadOnlyList<History> histories)
@@ -137,6 +144,30 @@ internal sealed partial class RestoreAtStart(ServerContext server, PeerNetwork n
         return matching is [var only]
             ? only
             : throw new BackupException($"{problem}: set --restore-history to one of these IDs:{History.Describe(histories)}");
+    }
+
+    // The store that an earlier restore has created backs up to the server's own location, so settings that were left set are refused.
+    private void RefuseBesideNewer(
+        History selected, IReadOnlyList<History> histories, BackupUrl source, CancellationToken cancellationToken)
+    {
+        if (_options.Backup.Url is not { } own)
+        {
+            return;
+        }
+
+        using var reader = new BackupReader(own, keys: []);
+        var leaders = reader.ListLeaders(cancellationToken);
+        var isSource = leaders.Contains(selected.HeadLeaderId);
+        var newer = histories.Where(history => EndOf(history) > EndOf(selected)).ToList();
+        if (isSource ? newer.Count > 0 : leaders.Count > 0)
+        {
+            var remedy = isSource ? $"set --restore-history to its ID:{History.Describe(newer)}\n" : "remove --restore-url. ";
+            throw new BackupException(
+                $"{own} has {(isSource ? "a newer" : "another")} backup history, which may be that of an earlier restore. To restore it, " +
+                $"{remedy}If the other data is intended, set --restore-url to {source}, and --backup-url to an empty location");
+        }
+
+        static DateTimeOffset? EndOf(History history) => history.Windows is [.., var last] ? last.Last.Time : null;
     }
 
     private async Task Finish()

@@ -57,6 +57,8 @@ internal sealed class Deployment : IDisposable
             HasEngineSetting = flags.ContainsKey("engine");
             Server = Configure(flags, contentRoot);
         }
+
+        IsRehearsal = Rehearsal.IsRequested(configuration, Server);
     }
 
     /// <summary>The settings of the server in this process; null if the store is elsewhere.</summary>
@@ -82,6 +84,9 @@ internal sealed class Deployment : IDisposable
     public bool IsUnconfigured { get; }
 
     public bool HasEngineSetting { get; }
+
+    /// <summary>Whether the instance runs no reminder and delivers nothing, because its store is a copy of one that does.</summary>
+    public bool IsRehearsal { get; }
 
     /// <summary>Whether a test or a tool runs the host.</summary>
     public bool IsTest { get; }

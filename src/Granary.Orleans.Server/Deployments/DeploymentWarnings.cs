@@ -18,6 +18,11 @@ internal static partial class DeploymentWarnings
         {
             LogTest(logger);
         }
+
+        if (deployment.IsRehearsal)
+        {
+            LogRehearsal(logger);
+        }
     }
 
     /// <summary>Warns of a single instance outside development, because each copy of it has a store of its own.</summary>
@@ -61,4 +66,11 @@ internal static partial class DeploymentWarnings
         LogLevel.Warning,
         "This application runs in a test host, so its store is in memory, and its configured directory, cluster and backup are not used.")]
     private static partial void LogTest(ILogger logger);
+
+    [LoggerMessage(
+        26,
+        LogLevel.Warning,
+        "This instance rehearses a restore: it runs no reminder, and delivers no stream item and no change of a key. " +
+        "If it replaces production, set Granary:BackupUrl and remove Granary:Rehearsal, or set Granary:Rehearsal to false.")]
+    private static partial void LogRehearsal(ILogger logger);
 }

@@ -1,3 +1,4 @@
+using Granary.Hosting.Engines;
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Server.Stores;
 using Granary.Orleans.Streams;
@@ -21,14 +22,15 @@ internal sealed partial class ReplicaDelivery(
     public static void AddTo(IServiceCollection services) => services
         .AddSingleton<ClientStreamStore, RelayedStreamStore>()
         .AddSingleton<ReplicaDelivery>()
-        .AddSingleton(static all => all.GetRequiredService<Deployment>().Server is null
-            ? new DeliveryChoice(HasReplica: false, typeof(RemoteDelivery))
-            : new DeliveryChoice(HasReplica: true, typeof(ReplicaDelivery)));
+        .AddSingleton(static all => ChoiceOf(all.GetRequiredService<Deployment>()));
 
     public void Participate(ISiloLifecycle lifecycle)
     {
         lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.ApplicationServices - 1, RecordStarts);
-        lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.Active, Start, Stop);
+        if (!services.GetRequiredService<DeliveryChoice>().IsPaused)
+        {
+            lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.Active, Start, Stop);
+        }
     }
 
     public void Dispose() => _stopping.Cancel();
@@ -43,9 +45,13 @@ internal sealed partial class ReplicaDelivery(
         "store, because grain types with one name would share their checkpoints. Otherwise delete the key {Key}.")]
     private static partial void LogClaimed(ILogger logger, string owner, string key);
 
+    private static DeliveryChoice ChoiceOf(Deployment deployment) => deployment.Server is null
+        ? new DeliveryChoice(HasReplica: false, typeof(RemoteDelivery), deployment.IsRehearsal)
+        : new DeliveryChoice(HasReplica: true, typeof(ReplicaDelivery), deployment.IsRehearsal);
+
     private static CheckpointStore CheckpointsOf(ServerRun run) => ActivatorUtilities.CreateInstance<CheckpointStore>(run.Services);
 
-    // New implicit subscriptions start before a startup task or a grain of this silo can write.
+    // New implicit subscriptions start, and the others learn of a recovery, before a startup task or a grain of this silo can write.
     private async Task RecordStarts(CancellationToken cancellationToken)
     {
         while (await store.Server!.TryUse(Timeout.InfiniteTimeSpan, cancellationToken) is { } use)
@@ -69,6 +75,12 @@ internal sealed partial class ReplicaDelivery(
     private async Task RecordStarts(ServerRun run, CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, run.Ending);
+        var compacted = run.Services.GetRequiredService<IChangeSource>().CompactedRevision;
+        if (RecoveryRevision.Matches(compacted))
+        {
+            await services.GetRequiredService<SubscriptionRegistry>().RecordReset(compacted, ending.Token);
+        }
+
         foreach (var binding in bindings.All)
         {
             await CheckpointsOf(run).StartOf(binding, ending.Token);

@@ -39,4 +39,5 @@ internal static class KeyStreamServices
 }
 
 /// <summary>Where a silo reads the changes for its grains, and the service that delivers them.</summary>
-internal sealed record DeliveryChoice(bool HasReplica, Type Service);
+/// <remarks>While it is paused, that service only records where subscriptions start.</remarks>
+internal sealed record DeliveryChoice(bool HasReplica, Type Service, bool IsPaused = false);

@@ -29,7 +29,10 @@ internal sealed partial class RemoteDelivery(
     public void Participate(ISiloLifecycle lifecycle)
     {
         lifecycle.Subscribe(nameof(RemoteDelivery), ServiceLifecycleStage.ApplicationServices - 1, AwaitStore);
-        lifecycle.Subscribe(nameof(RemoteDelivery), ServiceLifecycleStage.Active, Start, Stop);
+        if (!services.GetRequiredService<DeliveryChoice>().IsPaused)
+        {
+            lifecycle.Subscribe(nameof(RemoteDelivery), ServiceLifecycleStage.Active, Start, Stop);
+        }
     }
 
     public void Dispose() => _stopping.Cancel();

@@ -26,6 +26,7 @@ internal static partial class ForcedRecovery
         else if (isRequested)
         {
             await Run(options, identity, log, logger, cancellationToken);
+            identity.RecoveryRevision = options.RecoveryRevision;
         }
 
         // The catalog decides each recovery of a named store.
@@ -71,7 +72,8 @@ internal static partial class ForcedRecovery
             var groups = log.Read(log.Base.Index + 1, log.LastIndex, long.MaxValue).Entries.Select(EntryPayload.GroupOf);
             var lastRecord = groups.Max(static group => group?.Last) ?? EntryPayload.LastRecordOf(log.Base);
             var names = others.Select(static row => $"{(row.IsWitness ? "witness" : "member")} {row.Name} ({row.Id:x})");
-            LogDiscarded(logger, lastRecord.Value, string.Join(", ", names));
+            var revisions = options.RecoveryRevision > 0 ? "skipped" : "used again";
+            LogDiscarded(logger, lastRecord.Value, string.Join(", ", names), revisions);
         }
     }
 
@@ -133,6 +135,6 @@ internal static partial class ForcedRecovery
         11,
         LogLevel.Warning,
         "--force-new-cluster keeps this member's log up to index {Record}. It discards every later write, even an acknowledged one, " +
-        "in the logs of {Members}. The revisions of those writes are used again.")]
-    private static partial void LogDiscarded(ILogger logger, long record, string members);
+        "in the logs of {Members}. The revisions of those writes are {Fate}.")]
+    private static partial void LogDiscarded(ILogger logger, long record, string members, string fate);
 }

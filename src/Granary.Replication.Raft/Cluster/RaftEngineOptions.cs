@@ -63,6 +63,9 @@ public sealed record RaftEngineOptions
     /// <summary>Whether the start removes all other members, without a quorum. See <see cref="ForcedRecovery"/>.</summary>
     public bool ForcesNewCluster { get; init; }
 
+    /// <summary>The revision at which the store continues if this start is forced; 0 to continue without a gap.</summary>
+    public long RecoveryRevision { get; init; }
+
     /// <summary>Whether a change of members is rejected if it endangers the quorum.</summary>
     public bool ChecksReconfiguration { get; init; } = true;
 

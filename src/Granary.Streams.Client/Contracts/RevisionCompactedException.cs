@@ -35,7 +35,7 @@ public sealed class RevisionCompactedException : DataNotAvailableException
     public long CompactedRevision { get; }
 
     /// <summary>
-    /// Whether the store was restored or replaced instead. Discard the revisions that you have kept, because it will use them again.
+    /// Whether the store was restored or replaced instead. Discard the revisions that you have kept, because it may use them again.
     /// </summary>
     [Id(2)]
     public bool IsAfterReset { get; init; }

@@ -43,6 +43,11 @@ internal sealed partial class SubscriptionRegistry(IStreamStore store, ILogger<S
     /// <summary>Makes all silos report a reset of the store to the subscriptions that exist by now.</summary>
     public Task RecordReset(CancellationToken cancellationToken) => store.Execute(Put(Only(Keys.Reset), []), cancellationToken);
 
+    /// <summary>Records the reset that has raised the store to a revision, unless a silo has done so.</summary>
+    public Task RecordReset(long revision, CancellationToken cancellationToken) => store.Txn(
+        new TxnRequest { Compare = { IsOlderThan(Only(Keys.Reset), revision) }, Success = { Put(Only(Keys.Reset), []) } },
+        cancellationToken);
+
     /// <summary>Returns the current epoch of a subscription, or null if it does not exist.</summary>
     public async Task<long?> FindEpoch(Subscription subscription) => (await Read(KeyOf(subscription))).FirstOrDefault()?.Epoch;
 

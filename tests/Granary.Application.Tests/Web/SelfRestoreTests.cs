@@ -20,7 +20,7 @@ public sealed class SelfRestoreTests : BackedUpTest
         var restarted = await Start(["Granary:DataDir=new", Latest, .. WithBackup]);
         Assert.Equal(2, await Cart(restarted, "a").Count());
         Assert.Equal(1, Log.CountOf("Restored revision"));
-        Assert.Equal(1, Log.CountOf("Nothing is restored, because there is data. Remove Granary:RestoreTo"));
+        Assert.Equal(1, Log.CountOf("Nothing is restored, because there is data. Granary:RestoreTo applies"));
     }
 
     [Fact]
@@ -51,13 +51,17 @@ public sealed class SelfRestoreTests : BackedUpTest
         await AwaitBackup(original);
         await Stop(original);
         var history = Path.GetFileName(Directory.GetDirectories(BackupDirectory).Single());
-        var startedEmpty = await Start(["Granary:DataDir=mistake", .. WithBackup]);
+        Directory.Delete(Path.Combine(ContentRoot, "lost"), recursive: true);
+        var code = (await Refusal(["Granary:DataDir=mistake", .. WithBackup])).Split("ConfirmEmptyStart to ")[1].Split('.')[0];
+        var startedEmpty = await Start(["Granary:DataDir=mistake", $"Granary:ConfirmEmptyStart={code}", .. WithBackup]);
         await Eventually.Holds("there are two bases", () => Task.FromResult(Bases() == 2), Generous, Cancellation);
         await Stop(startedEmpty);
 
         Assert.Matches($"(?s)several histories: set Granary:RestoreHistory.*{history}", await Refusal([Latest, .. WithBackup]));
 
-        Assert.Equal(1, await Cart(await Start([Latest, $"Granary:RestoreHistory={history}", .. WithBackup]), "a").Count());
+        string[] older = [Latest, $"Granary:RestoreHistory={history}"];
+        Assert.Contains("has a newer backup history", await Refusal([.. older, .. WithBackup]), StringComparison.Ordinal);
+        Assert.Equal(1, await Cart(await Start([.. older, "Granary:RestoreUrl=backup", "Granary:BackupUrl=new"]), "a").Count());
 
         int Bases() => Directory.GetFiles(BackupDirectory, "*.db", SearchOption.AllDirectories).Length;
     }

@@ -3,7 +3,7 @@ using Orleans.Streams.Core;
 
 namespace Granary.TestShop.Web;
 
-internal interface IParcelGrain : IGrainWithStringKey
+public interface IParcelGrain : IGrainWithStringKey
 {
     /// <summary>Returns how many consecutive numbers have arrived; -1 if one has overtaken its predecessor.</summary>
     Task<int> Count();

@@ -1,0 +1,142 @@
+using System.Collections.Concurrent;
+using Granary.Hosting.Engines;
+using Granary.Orleans;
+using Granary.Streams;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Streams;
+
+namespace Granary.Application.Tests.Web;
+
+/// <summary>What an application sees after a restore or a forced recovery.</summary>
+public sealed class RecoveryTests : BackedUpTest
+{
+    private static readonly string[] FromBackup = ["Granary:RestoreTo=latest", "Granary:RestoreUrl=backup"];
+
+    private readonly ConcurrentQueue<RevisionCompactedException> _gaps = new();
+
+    [Fact]
+    public void The_revision_follows_the_clock_unless_the_store_is_ahead_of_it()
+    {
+        var now = new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+        var first = RecoveryRevision.After(known: 7, now);
+
+        var later = RecoveryRevision.After(known: 7, now.AddSeconds(1));
+        var withSlowClock = RecoveryRevision.After(first + 7, now.AddYears(-1));
+
+        Assert.InRange(later, first + 1_000_000, 1L << 53);
+        Assert.True(withSlowClock > first + 1_000_000_000);
+        Assert.All([first, later, withSlowClock], static revision => Assert.True(RecoveryRevision.Matches(revision)));
+        Assert.All([0, 1 << 20, first + 1], static revision => Assert.False(RecoveryRevision.Matches(revision)));
+    }
+
+    [Fact]
+    public async Task Two_restores_of_one_point_share_no_revision_and_report_the_reset_once()
+    {
+        await BackUpAndStop();
+
+        var first = await StartRecording(["Granary:DataDir=first", "Granary:Rehearsal=false", .. FromBackup]);
+        await Ship(first, "1");
+        await Eventually.Holds("the reset is reported", () => Task.FromResult(!_gaps.IsEmpty), Generous, Cancellation);
+        var used = await RevisionOf(first);
+        await Stop(first);
+        Assert.All(_gaps, static gap => Assert.True(gap.IsAfterReset));
+
+        var second = await Start(["Granary:DataDir=second", .. FromBackup]);
+        var reset = await StoreOf(second).GetAsync("orleans/granary/streams/subscriptions/reset", Cancellation);
+        Assert.True(reset!.ModRevision > used);
+        await Stop(second);
+
+        var restarted = await Start(["Granary:DataDir=second", .. FromBackup]);
+        Assert.Equal(reset.ModRevision, (await StoreOf(restarted).GetAsync(reset.Key, Cancellation))!.ModRevision);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_forced_recovery_raises_the_revision_once()
+    {
+        var member = NewMembers(1)[0];
+        var original = await Start(member);
+        await Ship(original, "1");
+        await Stop(original);
+
+        var forced = await StartRecording([.. member, "Granary:ForceNewCluster=true"]);
+        await Eventually.Holds("the reset is reported", () => Task.FromResult(!_gaps.IsEmpty), Generous, Cancellation);
+        var raised = await RevisionOf(forced);
+        await Stop(forced);
+        var restarted = await Start([.. member, "Granary:ForceNewCluster=true"]);
+
+        Assert.True(raised > 1_000_000_000);
+        Assert.All(_gaps, static gap => Assert.True(gap.IsAfterReset));
+        Assert.InRange(await RevisionOf(restarted), raised, raised + 1000);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Settings_that_stay_set_do_not_restore_the_old_backup_beside_the_new_one()
+    {
+        await BackUpAndStop();
+        var newer = Path.Combine(ContentRoot, "newer");
+        string[] settings = [.. FromBackup, $"Granary:BackupUrl={newer}"];
+        var restored = await Start(["Granary:DataDir=first", .. settings]);
+        await Eventually.Holds("it has a backup", HasBase, Generous, Cancellation);
+        await Stop(restored);
+
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => Start(["Granary:DataDir=second", .. settings]));
+
+        Assert.Contains("remove Granary:RestoreUrl", refusal.Message, StringComparison.Ordinal);
+
+        async Task<bool> HasBase() => (await Tool.Granary(Cancellation, "backup", "verify", newer)).ExitCode == 0;
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_rehearsal_has_no_effects_until_it_is_asked()
+    {
+        var original = await Start(WithShortReminders, WithBackup);
+        await Cart(original, "a").Remind();
+        await AwaitKey(original, "ticks/a");
+        await AwaitBackup(original);
+        string[] copy = ["Granary:DataDir=copy", "Granary:ListenClientUrls=http://127.0.0.1:0", .. FromBackup];
+
+        var rehearsal = await Start(WithShortReminders, copy);
+        await StoreOf(rehearsal).DeleteAsync("ticks/a", cancellationToken: Cancellation);
+        await StoreOf(rehearsal).PutAsync("orders/1", "", cancellationToken: Cancellation);
+        var queues = rehearsal.Services.GetRequiredKeyedService<IStreamProvider>(GranaryQueueStreams.ProviderName);
+        await queues.GetStream<int>("parcels", "p").OnNextAsync(0);
+        var ticks = await Ticks();
+        await Eventually.Holds("the original has ticked on", async () => await Ticks() > ticks + 3, Extended, Cancellation);
+
+        Assert.Null(await StoreOf(rehearsal).GetAsync("ticks/a", Cancellation));
+        Assert.Null(await StoreOf(rehearsal).GetAsync("shipped/1", Cancellation));
+        Assert.Equal(0, await Parcels(rehearsal));
+        await Stop(rehearsal);
+
+        var asked = await Start(WithShortReminders, [.. copy, "Granary:Rehearsal=false"]);
+        await Task.WhenAll(AwaitKey(asked, "ticks/a"), AwaitKey(asked, "shipped/1"));
+        await Eventually.Holds("the item has arrived", async () => await Parcels(asked) == 1, Generous, Cancellation);
+
+        async Task<long> Ticks() => (await StoreOf(original).GetAsync("ticks/a", Cancellation))!.Version;
+
+        static Task<int> Parcels(WebApplication app) => GrainsOf(app).GetGrain<TestShop.Web.IParcelGrain>("p").Count();
+    }
+
+    private static void WithShortReminders(ISiloBuilder silo) =>
+        silo.UseGranary().Configure<ReminderOptions>(static options => options.MinimumReminderPeriod = TimeSpan.FromSeconds(1));
+
+    private async Task BackUpAndStop()
+    {
+        var original = await Start(WithBackup);
+        await Ship(original, "0");
+        await AwaitBackup(original);
+        await Stop(original);
+    }
+
+    private Task<WebApplication> StartRecording(string[] settings) => Start(
+        silo => silo.UseGranary().AddGranaryDurableSubscriptions(options => options.OnImplicitGap = (_, gap) =>
+        {
+            _gaps.Enqueue(gap);
+            return Task.CompletedTask;
+        }),
+        settings);
+}
