@@ -73,18 +73,40 @@ public static class SystemFiles
         : throw SystemCall.Failure("lseek", "a file");
 
     /// <summary>The size of the disk that holds a directory, and how much of it this process may still use.</summary>
+    /// <remarks>Both are at most a pebibyte. A file system without a size has the size 0, and a pebibyte of free space.</remarks>
     public static (long FreeBytes, long TotalBytes) Space(string directory)
     {
         if (OperatingSystem.IsWindows())
         {
-            return WindowsFiles.Space(directory);
+            return Bounded(WindowsFiles.Space(directory));
         }
 
         var disk = new DriveInfo(directory);
-        return (disk.AvailableFreeSpace, disk.TotalSize);
+        return Bounded((OrMaximum(() => disk.AvailableFreeSpace), OrMaximum(() => disk.TotalSize)));
+
+        static long OrMaximum(Func<long> measure)
+        {
+            try
+            {
+                return measure();
+            }
+            catch (OverflowException)
+            {
+                return long.MaxValue;
+            }
+        }
     }
 
     /// <summary>Whether a file could not be opened because it is already open with <see cref="FileShare.None"/>.</summary>
     public static bool IsLocked(IOException exception) =>
         exception.HResult == (OperatingSystem.IsWindows() ? WindowsSharingViolation : Libc.WouldBlock);
+
+    // An elastic file system reports 8 EiB or more. That is negative as a signed number, or overflows in the first sum.
+    internal static (long FreeBytes, long TotalBytes) Bounded((long FreeBytes, long TotalBytes) reported)
+    {
+        const long MaxBytes = 1L << 50;
+        return reported == (0, 0) ? (MaxBytes, 0) : (Bound(reported.FreeBytes), Bound(reported.TotalBytes));
+
+        static long Bound(long bytes) => bytes is < 0 or > MaxBytes ? MaxBytes : bytes;
+    }
 }

@@ -53,6 +53,16 @@ public sealed class PlatformTests : IDisposable
         Assert.InRange(free, 1, total);
     }
 
+    [Theory]
+    [InlineData(30, 100, 30, 100)]
+    [InlineData(0, 100, 0, 100)]
+    [InlineData(long.MaxValue - 4095, long.MaxValue - 4095, 1L << 50, 1L << 50)]
+    [InlineData(long.MaxValue - 4095, long.MinValue, 1L << 50, 1L << 50)]
+    [InlineData(-4096, -4096, 1L << 50, 1L << 50)]
+    [InlineData(0, 0, 1L << 50, 0)]
+    public void A_file_system_of_exbibytes_or_without_a_size_has_free_space(long free, long total, long expectedFree, long expectedTotal) =>
+        Assert.Equal((expectedFree, expectedTotal), SystemFiles.Bounded((free, total)));
+
     [Fact]
     public void Other_users_have_no_access_to_private_files_and_directories()
     {

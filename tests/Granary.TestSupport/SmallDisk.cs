@@ -18,7 +18,7 @@ public sealed class SmallDisk : IDisposable
     public long FreeBytes => new DriveInfo(_directory).AvailableFreeSpace;
 
     /// <exception cref="InvalidOperationException">The file system could not be mounted.</exception>
-    public static SmallDisk Over(string directory, int mebibytes)
+    public static SmallDisk Over(string directory, long mebibytes)
     {
         Needs.Use(Need.Mounts);
         if (Mount("tmpfs", directory, "tmpfs", 0, $"size={mebibytes}m") != 0)
