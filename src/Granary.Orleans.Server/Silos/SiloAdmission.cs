@@ -43,7 +43,7 @@ internal sealed class SiloAdmission(
         var silos = new ListedSilos(keys, read.KeyValues).SiloOfMember;
         foreach (var discarded in silos.Keys.Except(members.Select(static member => member.Id)))
         {
-            await table.Retire(silos[discarded], silo.SiloAddress, cancellationToken);
+            await table.Retire(silos[discarded], new SiloEvidence { IsDiscarded = true }, silo.SiloAddress, cancellationToken);
         }
     }
 
@@ -54,7 +54,8 @@ internal sealed class SiloAdmission(
         var key = new MembershipKeys(cluster.Value.ClusterId).SiloOfMember((await client.GetStatusAsync(cancellationToken)).MemberId);
         if (await client.GetAsync(key, cancellationToken) is { } last)
         {
-            await table.Retire(SiloAddress.FromParsableString(last.Value.ToString()), silo.SiloAddress, cancellationToken);
+            var predecessor = SiloAddress.FromParsableString(last.Value.ToString());
+            await table.Retire(predecessor, new SiloEvidence { IsReplaced = true }, silo.SiloAddress, cancellationToken);
         }
 
         await client.PutAsync(key, silo.SiloAddress.ToParsableString(), cancellationToken: cancellationToken);

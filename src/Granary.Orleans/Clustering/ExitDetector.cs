@@ -8,7 +8,7 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Clustering;
 
 /// <summary>Declares a silo dead as soon as its process is known to be gone, instead of after Orleans' probes.</summary>
-/// <remarks>Without the evidence of <see cref="SiloChallenges"/>, as for a frozen process or a lost machine, the probes decide.</remarks>
+/// <remarks>Without the evidence of a <see cref="SiloObservation"/>, as for a frozen process or a lost machine, the probes decide.</remarks>
 internal sealed partial class ExitDetector(
     ClosedConnections connections, SiloChallenges challenges, IClusterMembershipService membership, IMembershipTable table,
     ILocalSiloDetails local, IOptions<ClusterMembershipOptions> options, IServiceProvider services, ILogger<ExitDetector> logger)
@@ -21,6 +21,9 @@ internal sealed partial class ExitDetector(
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _stopping = new();
+
+    // Each silo has at most one examination that runs, and one that waits for it. An examination takes seconds, and must not delay others.
+    private Dictionary<SiloAddress, (Task Earlier, Task Latest)> _examinations = [];
 
     public static void AddTo(IServiceCollection services)
     {
@@ -75,24 +78,56 @@ internal sealed partial class ExitDetector(
     {
         await connections.WaitForNext(cancellationToken);
         var members = membership.CurrentSnapshot.Members;
-        if (options.Value.LivenessEnabled && members.GetValueOrDefault(local.SiloAddress)?.Status == SiloStatus.Active)
+        if (!options.Value.LivenessEnabled || members.GetValueOrDefault(local.SiloAddress)?.Status != SiloStatus.Active)
         {
-            var others = members.Values.Where(member => member.Status != SiloStatus.Dead && !member.SiloAddress.Equals(local.SiloAddress));
-            await Task.WhenAll(others.Select(member => Examine(member.SiloAddress, cancellationToken)));
+            return;
+        }
+
+        var others = members.Values.Where(member => member.Status != SiloStatus.Dead && !member.SiloAddress.Equals(local.SiloAddress));
+        _examinations = others.Select(static member => member.SiloAddress).ToDictionary(static silo => silo, Enqueue);
+
+        (Task Earlier, Task Latest) Enqueue(SiloAddress silo)
+        {
+            var (earlier, latest) = _examinations.GetValueOrDefault(silo, (Task.CompletedTask, Task.CompletedTask));
+            return earlier.IsCompleted ? (latest, ExamineAfter(latest, silo, cancellationToken)) : (earlier, latest);
         }
     }
 
-    private async Task Examine(SiloAddress silo, CancellationToken cancellationToken)
+    private async Task ExamineAfter(Task previous, SiloAddress silo, CancellationToken cancellationToken)
     {
-        if (await IsUnreachable(silo, cancellationToken) && await challenges.HasExited(silo, cancellationToken)
-            && membership.CurrentSnapshot.GetSiloStatus(silo) != SiloStatus.Dead)
+        try
         {
-            LogExited(logger, silo);
-            await table.Retire(silo, local.SiloAddress, cancellationToken);
+            await previous;
+            if (!IsDead(silo) && await IsUnreachable(silo, cancellationToken))
+            {
+                await ObserveWhileRefused(silo, cancellationToken);
+            }
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            LogFailed(logger, exception.Message);
         }
     }
 
-    // Orleans must fail to connect too, because the application may have given it another transport than TCP.
+    private async Task ObserveWhileRefused(SiloAddress silo, CancellationToken cancellationToken)
+    {
+        var observation = new SiloObservation(silo, challenges, TimeProvider.System);
+        var rejected = new SiloEvidence { ProbeTime = SiloEvidence.ProbeTimeOf(options.Value), RejectedFor = TimeSpan.Zero };
+        while (await observation.AddTo(rejected, cancellationToken) is { RefusedFor: not null } evidence && !IsDead(silo))
+        {
+            if (SiloRetirement.Decide(evidence) == SiloVerdict.Gone)
+            {
+                LogExited(logger, silo);
+                await table.Retire(silo, evidence, local.SiloAddress, cancellationToken);
+                return;
+            }
+
+            await Task.Delay(SiloObservation.Interval, cancellationToken);
+        }
+    }
+
+    private bool IsDead(SiloAddress silo) => membership.CurrentSnapshot.GetSiloStatus(silo) == SiloStatus.Dead;
+
     private async Task<bool> IsUnreachable(SiloAddress silo, CancellationToken cancellationToken)
     {
         var other = services.GetRequiredService<SameStoreService.Client>().Of(silo);

@@ -77,16 +77,15 @@ internal sealed partial class ForeignSilos(
         if (!hasOwnSilo && await AreOfOtherMembers(listed, cancellationToken))
         {
             foreign = [.. listed.Live];
+            foreach (var silo in foreign)
+            {
+                await table.Retire(silo, new SiloEvidence { HasStartedElsewhere = true }, local.SiloAddress, cancellationToken);
+            }
         }
 
         if (foreign.Count > 0)
         {
             LogForeign(logger, foreign);
-        }
-
-        foreach (var silo in foreign)
-        {
-            await table.Retire(silo, local.SiloAddress, cancellationToken);
         }
 
         foreach (var silo in listed.OriginsWithoutRow(own.StartTime - OriginRetention))
@@ -99,14 +98,17 @@ internal sealed partial class ForeignSilos(
         async Task<(SiloAddress Silo, SiloVerdict Verdict)> Examine(SiloAddress silo)
         {
             var origin = listed.Origins[silo];
-            var hasReplica = listed.SiloOfMember.ContainsValue(silo);
-            var verdict = await inquiry.Run(silo, hasStartedHere: origin.Store == own.Store, hasReplica, cancellationToken);
-            if (verdict == SiloVerdict.Gone)
+            var known = new SiloEvidence
             {
-                // Without delay, because other starting silos may be waiting for it.
-                await table.Retire(silo, local.SiloAddress, cancellationToken);
-            }
-            else if (verdict == SiloVerdict.SameStore && origin.Store != own.Store)
+                HasStartedElsewhere = origin.Store != own.Store,
+                HasReplica = listed.SiloOfMember.ContainsValue(silo),
+            };
+            var evidence = await inquiry.Run(silo, known, cancellationToken);
+
+            // Without delay, because other starting silos may be waiting for it.
+            await table.Retire(silo, evidence, local.SiloAddress, cancellationToken);
+            var verdict = SiloRetirement.Decide(evidence);
+            if (verdict == SiloVerdict.SameStore && known.HasStartedElsewhere)
             {
                 // It has been moved to this store while it ran. The next starting silo must not take it for a foreign one.
                 var moved = origin with { Store = own.Store };

@@ -8,7 +8,7 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Clustering;
 
-/// <summary>Finds out whether a listed silo uses this silo's store, after this silo has written its origin.</summary>
+/// <summary>Gathers evidence of whether a listed silo uses this silo's store, after this silo has written its origin.</summary>
 /// <remarks>
 /// A silent silo that has started in a store with another ID is foreign, so a restore waits for no probes. A copied disk has the original's
 /// ID, so otherwise an active silo is asked until it responds or is dead. Orleans would wait for it just as long, and would then join it.
@@ -23,71 +23,66 @@ internal sealed partial class SiloInquiry(
     ILogger<ForeignSilos> logger)
 {
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly ClusterMembershipOptions _options = options.Value;
 
-    private TimeSpan ProbeTime => _options.ProbeTimeout * _options.NumMissedProbesLimit;
-
+    /// <summary>Asks a silo until the evidence decides, or Orleans must.</summary>
     /// <param name="silo">The listed silo.</param>
-    /// <param name="hasStartedHere">Whether it has started in a store with this one's ID.</param>
-    /// <param name="hasReplica">
-    /// Whether it is in the process of a member. If not, all silos may be starved while the store works, and this one must not end them.
-    /// </param>
+    /// <param name="listed">What the store says about it.</param>
     /// <param name="cancellationToken">Cancels the inquiry.</param>
-    public async Task<SiloVerdict> Run(SiloAddress silo, bool hasStartedHere, bool hasReplica, CancellationToken cancellationToken)
+    public async Task<SiloEvidence> Run(SiloAddress silo, SiloEvidence listed, CancellationToken cancellationToken)
     {
         if (silo.Endpoint.Equals(local.SiloAddress.Endpoint))
         {
-            return silo.Generation < local.SiloAddress.Generation ? SiloVerdict.Gone : SiloVerdict.Unknown;
+            return new SiloEvidence { IsReplaced = silo.Generation < local.SiloAddress.Generation };
         }
 
         var start = Stopwatch.GetTimestamp();
-        (long Revision, long StartedAt)? challenge = null;
+        long? rejectedSince = null;
+        var observation = new SiloObservation(silo, challenges, TimeProvider.System);
         for (var attempt = 1; Stopwatch.GetElapsedTime(start) < _options.MaxJoinAttemptTime; attempt++)
         {
+            var askedAt = Stopwatch.GetTimestamp();
             var asking = Ask(silo, cancellationToken);
             await ((Task)asking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
             if (asking.IsCompletedSuccessfully)
             {
-                return await asking ? SiloVerdict.SameStore : SiloVerdict.Foreign;
+                return listed with { SharesStore = await asking };
             }
 
             var failure = asking.Exception?.InnerException;
-            var isRejected = failure is OrleansMessageRejectionException;
-            var isRefused = attempt == 1 && isRejected;
-            var hasMissedProbes = Stopwatch.GetElapsedTime(start) >= ProbeTime;
+            rejectedSince = failure is OrleansMessageRejectionException ? rejectedSince ?? askedAt : null;
             if (failure is GranaryException)
             {
                 // It runs, but cannot read its store.
-                if (hasMissedProbes)
+                if (Stopwatch.GetElapsedTime(start) >= _options.ProbeTimeout * _options.NumMissedProbesLimit)
                 {
                     break;
                 }
             }
-            else if (!hasStartedHere || await table.ReadRowAsync(silo, cancellationToken) is not { Members: [var (row, _)] })
+            else if (listed.HasStartedElsewhere || await table.ReadRowAsync(silo, cancellationToken) is not { Members: [var (row, _)] })
             {
                 break;
             }
             else if (row.Status != SiloStatus.Active)
             {
-                return row.Status == SiloStatus.Dead ? SiloVerdict.Gone : SiloVerdict.Unknown;
+                return listed with { IsListedAsDead = row.Status == SiloStatus.Dead };
             }
             else if (_options.LivenessEnabled)
             {
-                var isGone = (HasMissedHeartbeats(row) && (isRefused || hasMissedProbes))
-                    || (isRejected && await challenges.HasExited(silo, cancellationToken))
-                    || (challenge is var (revision, startedAt) && Stopwatch.GetElapsedTime(startedAt) >= ProbeTime
-                        && await challenges.IsIgnored(silo, revision, cancellationToken));
-                if (isGone)
+                // The periods end when the call was made, because the silo may have returned during the read of its row.
+                var silent = listed with
                 {
-                    return SiloVerdict.Gone;
-                }
-
-                if (challenge is null && hasReplica && await challenges.Start(silo, cancellationToken) is { } started)
+                    ProbeTime = SiloEvidence.ProbeTimeOf(_options),
+                    HasMissedHeartbeats = HasMissedHeartbeats(row),
+                    SilentFor = Stopwatch.GetElapsedTime(start, askedAt),
+                    RejectedFor = rejectedSince is { } since ? Stopwatch.GetElapsedTime(since, askedAt) : null,
+                };
+                var evidence = await observation.AddTo(silent, cancellationToken);
+                if (SiloRetirement.Decide(evidence) != SiloVerdict.Unknown)
                 {
-                    challenge = (started, Stopwatch.GetTimestamp());
+                    return evidence;
                 }
             }
 
@@ -96,10 +91,10 @@ internal sealed partial class SiloInquiry(
                 LogWaiting(logger, silo);
             }
 
-            await Task.Delay(RetryInterval, cancellationToken);
+            await Task.Delay(SiloObservation.Interval, cancellationToken);
         }
 
-        return hasStartedHere ? SiloVerdict.Unknown : SiloVerdict.Foreign;
+        return listed;
     }
 
     [LoggerMessage(2, LogLevel.Warning, "This silo waits until the silo {Silo} responds, or is declared dead.")]

@@ -1,6 +1,6 @@
 namespace Granary.Orleans.Clustering;
 
-/// <summary>What a starting silo has found out about a silo in its membership table.</summary>
+/// <summary>What the <see cref="SiloEvidence"/> shows about a silo in the membership table.</summary>
 internal enum SiloVerdict
 {
     SameStore,
@@ -11,6 +11,6 @@ internal enum SiloVerdict
     /// <summary>It has exited, or Orleans would declare it dead.</summary>
     Gone,
 
-    /// <summary>It has started in a store with this one's ID, and Orleans decides whether to join it.</summary>
+    /// <summary>It has started in a store with this one's ID, and may be running. Orleans' probes decide.</summary>
     Unknown,
 }
