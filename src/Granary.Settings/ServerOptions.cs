@@ -123,7 +123,7 @@ internal sealed record ServerOptions
     /// <summary>The maximum size of the data and its history in bytes; negative for no limit.</summary>
     public long QuotaBackendBytes { get; init; } = 2L << 30;
 
-    /// <summary>Whether the quota is a share of the smallest voter's disk, if that exceeds <see cref="QuotaBackendBytes"/>.</summary>
+    /// <summary>Whether the quota is a share of the voters' disks, if that exceeds <see cref="QuotaBackendBytes"/>.</summary>
     public bool IsQuotaFromDisk { get; init; }
 
     /// <summary>Whether the cluster version and the stored formats stay as they are, so that the previous release can return.</summary>

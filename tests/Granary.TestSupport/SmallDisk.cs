@@ -8,6 +8,7 @@ namespace Granary.TestSupport;
 public sealed class SmallDisk : IDisposable
 {
     private const int Lazily = 2;
+    private const ulong Remount = 32;
 
     private readonly string _directory;
 
@@ -46,6 +47,15 @@ public sealed class SmallDisk : IDisposable
         catch (IOException)
         {
             // The disk is full: the server took the remaining space first.
+        }
+    }
+
+    /// <summary>Changes the size. Only the files take memory.</summary>
+    public void Resize(int mebibytes)
+    {
+        if (Mount("tmpfs", _directory, "tmpfs", Remount, $"size={mebibytes}m") != 0)
+        {
+            throw new InvalidOperationException($"{_directory} could not be resized: {Marshal.GetLastPInvokeErrorMessage()}");
         }
     }
 

@@ -16,7 +16,7 @@ public sealed record MemberLoad(
     [Id(4)]
     public long DiskQuotaBytes { get; init; }
 
-    /// <summary>Whether the member asks for the quota that all voters' disks allow.</summary>
+    /// <summary>Whether the member asks for the quota that the voters' disks allow.</summary>
     [Id(5)]
     public bool IsQuotaFromDisk { get; init; }
 }

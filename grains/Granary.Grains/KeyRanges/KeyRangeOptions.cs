@@ -43,10 +43,10 @@ public sealed record KeyRangeOptions
     /// <summary>This member's storage quota, which it reports to the others; negative for none.</summary>
     public long QuotaBytes { get; init; } = -1;
 
-    /// <summary>The quota that this member's disk allows; 0 if that is unknown.</summary>
-    public long DiskQuotaBytes { get; init; }
+    /// <summary>Returns the quota that this member's disk allows now; 0 if it has none.</summary>
+    public Func<long> DiskQuotaBytes { get; init; } = static () => 0;
 
-    /// <summary>Whether this member asks for the quota that all voters' disks allow.</summary>
+    /// <summary>Whether this member asks for the quota that the voters' disks allow.</summary>
     public bool IsQuotaFromDisk { get; init; }
 
     /// <summary>Events that one step of a compaction removes.</summary>

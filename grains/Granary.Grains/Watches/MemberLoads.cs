@@ -22,7 +22,7 @@ public sealed class MemberLoads(
         var watchers = watchedPrefix is null || streams.Count == 0 ? [] : await grains.GetGrain<IWatchHubGrain>(silo.SiloAddress.ToParsableString()).Sample(watchedPrefix);
         return new MemberLoad(samples, isEstimate, watchers, options.QuotaBytes)
         {
-            DiskQuotaBytes = options.DiskQuotaBytes,
+            DiskQuotaBytes = options.DiskQuotaBytes(),
             IsQuotaFromDisk = options.IsQuotaFromDisk,
         };
     }

@@ -39,6 +39,9 @@ internal sealed partial class AdaptiveQuota(
     private long _freeAfterCompaction = long.MaxValue;
     private long _freeWhenFull;
 
+    // The reserve of the restart writes starts at this size. A quota that falls with the disks' free space must not consume it.
+    private long _chargedWhenFull;
+
     public bool IsEnabled => options.CompactsToFit?.Invoke() is true;
 
     private long FreeBytes => cluster.Bytes is > 0 and var quota ? quota - replica.ChargedBytes(quota) : long.MaxValue;
@@ -57,8 +60,9 @@ internal sealed partial class AdaptiveQuota(
             var free = await CompactUntilFits(cost, deadline);
             if (cost >= free)
             {
-                RecordFull(free);
-                var usedReserve = Math.Max(0, _freeWhenFull - free);
+                var charged = replica.ChargedBytes(cluster.ReportedBytes);
+                RecordFull(free, charged);
+                var usedReserve = Math.Max(0, charged - _chargedWhenFull);
                 EtcdException.ThrowIf(cost + usedReserve > RestartWrites.ReserveFor(request) ? EtcdError.NoSpace : null);
             }
 
@@ -168,9 +172,13 @@ internal sealed partial class AdaptiveQuota(
         _freeAfterCompaction = FreeBytes;
     }
 
-    private void RecordFull(long free)
+    private void RecordFull(long free, long charged)
     {
-        _freeWhenFull = alarms.IsAtQuota ? _freeWhenFull : free;
+        if (!alarms.IsAtQuota)
+        {
+            (_freeWhenFull, _chargedWhenFull) = (free, charged);
+        }
+
         alarms.IsAtQuota = true;
         if (_errorLog.TryPass())
         {

@@ -10,13 +10,21 @@ namespace Granary.Api.Usage;
 
 /// <summary>
 /// The storage quota that applies: the largest of the voters' quotas. The alarm stops the whole cluster, so one member with a smaller or a
-/// forgotten setting must not raise it. A voter without a setting may ask for what the smallest voter's disk allows.
+/// forgotten setting must not raise it. A voter without a setting may ask for what the disks of a majority allow.
 /// </summary>
-/// <remarks>A quota is fixed for the life of a process, so each silo is asked until it has responded once.</remarks>
+/// <remarks>
+/// A setting is fixed for the life of a process, so each silo is asked until it has responded once. While the disks count, each is asked
+/// again every few seconds.
+/// </remarks>
 internal sealed partial class ClusterQuota(
     ApiOptions options, KeyRangeOptions own, IMembers members, LocalMember local, ILeadership leadership, OtherReplicas replicas,
     ILogger<ClusterQuota> logger) : BackgroundService
 {
+    private const int TicksPerDiskPoll = 5;
+
+    // The free space changes all the time.
+    private const double LoggedChange = 0.2;
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
@@ -31,19 +39,24 @@ internal sealed partial class ClusterQuota(
         get
         {
             var bytes = options.StoreQuota?.Invoke() ?? options.QuotaBackendBytes;
-            VoterQuota? combined = leadership.IsLearner ? null : new VoterQuota(bytes, own.DiskQuotaBytes, own.IsQuotaFromDisk);
+            List<VoterQuota> known = leadership.IsLearner ? [] : [new VoterQuota(bytes, own.DiskQuotaBytes(), own.IsQuotaFromDisk)];
+            var unknown = 0;
             lock (_gate)
             {
                 foreach (var voter in OtherVoters)
                 {
                     if (_reported.GetValueOrDefault(voter.Id).Quota is { Bytes: not 0 } quota)
                     {
-                        combined = combined?.With(quota) ?? quota;
+                        known.Add(quota);
+                    }
+                    else if (CanReport(voter))
+                    {
+                        unknown++;
                     }
                 }
             }
 
-            return combined?.EffectiveBytes;
+            return known.Count == 0 ? null : VoterQuota.Combine(known, unknown);
         }
     }
 
@@ -59,6 +72,17 @@ internal sealed partial class ClusterQuota(
             {
                 // A member has no name before its first start.
                 return OtherVoters.All(voter => voter.Name.Length > 0 && (!CanReport(voter) || _reported.ContainsKey(voter.Id)));
+            }
+        }
+    }
+
+    private bool FollowsDisks
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return own.IsQuotaFromDisk || OtherVoters.Any(voter => _reported.GetValueOrDefault(voter.Id).Quota.IsFromDisk);
             }
         }
     }
@@ -82,11 +106,13 @@ internal sealed partial class ClusterQuota(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using var timer = new PeriodicTimer(Interval, CoarseClock.For(options.Time));
-        long? logged = null;
-        while (options.StoreQuota is null && await timer.WaitForNextTickAsync(stoppingToken))
+        var logged = 0L;
+        for (var tick = 1L; options.StoreQuota is null && await timer.WaitForNextTickAsync(stoppingToken); tick++)
         {
-            await AskUnknown().WaitAsync(stoppingToken);
-            if (own.IsQuotaFromDisk && Bytes is > 0 and var bytes && bytes != logged)
+            var asksAll = tick % TicksPerDiskPoll == 0 && FollowsDisks;
+            var asking = asksAll ? Task.WhenAll(OtherVoters.Where(CanReport).ToList().Select(Fetch)) : AskUnknown();
+            await asking.WaitAsync(stoppingToken);
+            if (own.IsQuotaFromDisk && Bytes is > 0 and var bytes && Math.Abs(bytes - logged) > LoggedChange * logged)
             {
                 logged = bytes;
                 LogFromDisk(logger, (double)bytes / (1 << 30));
@@ -100,7 +126,7 @@ internal sealed partial class ClusterQuota(
     [LoggerMessage(
         1,
         LogLevel.Information,
-        "The store's quota is {Gibibytes:0.#} GiB. Without Granary:QuotaBackendBytes, it follows the smallest member's disk.")]
+        "The store's quota is {Gibibytes:0.#} GiB. Without Granary:QuotaBackendBytes, it follows the members' disks.")]
     private static partial void LogFromDisk(ILogger logger, double gibibytes);
 
     // Asks the voters whose current process has not reported its quota. A voter that is down delays that by a second.

@@ -34,6 +34,9 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
     public long TotalBytes => SystemFiles.Space(directory).TotalBytes;
 
+    /// <summary>The free space, with the reserve.</summary>
+    public long AvailableBytes => FreeBytes(directory);
+
     /// <summary>The free space after the next flush, with the reserve.</summary>
     public long UnusedBytes => FreeBytes(directory) - UnflushedBytes;
 

@@ -21,7 +21,6 @@ internal static class GrainSettings
         Balancing = options.Balancing,
         ResponseMemoryBytes = options.ResponseMemoryBytes,
         QuotaBytes = options.QuotaBackendBytes,
-        DiskQuotaBytes = options is { Named: null, HasDataDirectory: true } ? DiskQuota.Measure(options.EffectiveDataDirectory) : 0,
         IsQuotaFromDisk = options.IsQuotaFromDisk,
     };
 }

@@ -21,7 +21,14 @@ internal static class StoreComposition
     {
         var options = server.Options;
         services.AddSingleton(options).AddSingleton(storage.TemporarySpace);
-        services.AddGranaryStore(GrainSettings.Of(options), storage.Replica, storage.Log, storage.Leadership);
+        var grains = GrainSettings.Of(options);
+        if (options is { Named: null, HasDataDirectory: true })
+        {
+            var isAdaptive = options.AutoCompactionMode == AutoCompactionMode.Adaptive;
+            grains = grains with { DiskQuotaBytes = new DiskQuota(server.Disk, storage.Replica, isAdaptive, TimeProvider.System).Bytes };
+        }
+
+        services.AddGranaryStore(grains, storage.Replica, storage.Log, storage.Leadership);
         engine.AddStoreServices(services);
         services.AddGranaryApi(ApiSettings.Of(options));
         services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();

@@ -33,10 +33,12 @@ public sealed class QuotaTests : WebTest
     }
 
     [Theory]
-    [InlineData(400, 300, 0, 100)]
-    [InlineData(400, 20, 30, 40)]
-    public void A_disk_allows_a_quarter_of_itself_unless_other_files_fill_it(long disk, long free, long own, long expected) =>
-        Assert.Equal(expected, DiskQuota.Of(disk, free, own));
+    [InlineData(400, 300, 0, 0, 100)]
+    [InlineData(400, 20, 30, 30, 40)]
+    [InlineData(400, 10, 40, 30, 40)]
+    [InlineData(400, 20, 30, 900, 40)]
+    public void A_disk_allows_a_quarter_of_itself_unless_other_files_fill_it(long disk, long free, long store, long live, long expected) =>
+        Assert.Equal(expected, DiskQuota.Of(disk, free, store, live));
 
     [Fact]
     public async Task Without_a_setting_the_quota_follows_the_disk()
@@ -46,10 +48,35 @@ public sealed class QuotaTests : WebTest
         var quota = (await StoreOf(app).GetStatusAsync(Cancellation)).QuotaBytes;
 
         // Other tests change the free space meanwhile.
-        var expected = Math.Max(2L << 30, DiskQuota.Measure(ContentRoot));
+        var disk = new DriveInfo(ContentRoot);
+        var expected = Math.Max(2L << 30, DiskQuota.Of(disk.TotalSize, disk.AvailableFreeSpace, storeBytes: 0, liveBytes: 0));
         Assert.InRange(quota, expected * 0.8, expected * 1.2);
-        Task<bool> IsLogged() => Task.FromResult(Log.CountOf("The store's quota is") == 1);
+        Task<bool> IsLogged() => Task.FromResult(Log.CountOf("The store's quota is") > 0);
         await Eventually.Holds("the quota is logged", IsLogged, Generous, Cancellation);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    [Needs(Need.Mounts)]
+    public async Task The_quota_follows_a_disk_that_grows_and_shrinks()
+    {
+        var volume = Directory.CreateDirectory(Path.Combine(ContentRoot, "volume")).FullName;
+        using var disk = SmallDisk.Over(volume, mebibytes: 600);
+        var app = await Start($"Granary:DataDir={volume}/data");
+        await WaitForQuota(gibibytes: 2);
+
+        disk.Resize(mebibytes: 40 << 10);
+        await WaitForQuota(gibibytes: 10);
+
+        disk.Resize(mebibytes: 20 << 10);
+        await WaitForQuota(gibibytes: 5);
+        await Stop(app);
+
+        Task WaitForQuota(long gibibytes) => Eventually.Holds(
+            $"the quota is {gibibytes} GiB",
+            async () => (await StoreOf(app).GetStatusAsync(Cancellation)).QuotaBytes == gibibytes << 30,
+            Generous,
+            Cancellation);
     }
 
     [Theory]
