@@ -82,14 +82,12 @@ public sealed class RetainedEntriesTests
     }
 
     [Theory]
-    [InlineData(100, 100_000, false, 0)]
-    [InlineData(3000, 100_000, false, 1500)]
-    [InlineData(3000, 1144, false, 500)]
-    [InlineData(3000, 100, true, 0)]
-    [InlineData(1, 100_000, true, 256)]
-    [InlineData(3000, 100_000, true, 12_000)]
-    public void The_limit_follows_the_store_and_the_free_space(long store, long available, bool isHeld, long expected) =>
-        Assert.Equal(expected * Mebibyte, LogRetention.LimitOf(store * Mebibyte, 64 * Mebibyte, available * Mebibyte, isHeld));
+    [InlineData(100, false, 0)]
+    [InlineData(3000, false, 1500)]
+    [InlineData(1, true, 256)]
+    [InlineData(3000, true, 12_000)]
+    public void The_limit_follows_the_store(long store, bool isHeld, long expected) =>
+        Assert.Equal(expected * Mebibyte, LogRetention.LimitOf(store * Mebibyte, 64 * Mebibyte, isHeld));
 
     private static string Describe(RaftEntry entry) => $"{entry.Term} {entry.Kind} {Convert.ToHexString(entry.Payload.Span)}";
 

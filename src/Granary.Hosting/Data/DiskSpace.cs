@@ -2,18 +2,22 @@ using System.Collections.Immutable;
 using Granary.Log.Segments;
 using Granary.Platform;
 using Granary.Replication.Commits;
+using Granary.Replication.Engines;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Hosting.Data;
 
 /// <summary>
-/// Tracks the free space on the data directory's disk, with a delay of some milliseconds. Three amounts are reserved, so that the store
+/// Owns the budget of the data directory's disk, which it measures with a delay of some milliseconds. Three amounts are reserved, so that the store
 /// always has space for what is in the log: the log's own reserve, the size of the next flush, and, for all writes except deletions, the
 /// space to delete the existing data and rewrite the files without it.
 /// </summary>
-/// <remarks>A garbage collection borrows from the third amount for a few seconds. Writes continue meanwhile.</remarks>
-internal sealed partial class DiskSpace(string directory, TimeProvider time, ILogger logger)
+/// <remarks>
+/// A garbage collection borrows from the third amount for a few seconds. Writes continue meanwhile. The logs that are retained for lagging
+/// members get half of what nothing else needs, and are released before any other use of the disk is refused.
+/// </remarks>
+internal sealed partial class DiskSpace(string directory, TimeProvider time, ILogger logger) : IDiskBudget
 {
     // More than one RocksDB compaction rewrites. It needs that space before the old files are deleted.
     private const long MaxRewriteBytes = 512L << 20;
@@ -25,6 +29,7 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     private const long TemporaryMarginBytes = 32L << 20;
 
     private ImmutableDictionary<IStore, Func<long>> _stores = ImmutableDictionary<IStore, Func<long>>.Empty;
+    private ImmutableList<IRetainedLog> _retainedLogs = [];
     private long _measuredAt = long.MinValue;
     private volatile DiskCapacity _space = DiskCapacity.Writes;
     private volatile bool _hasSpaceForPinnedHistory = true;
@@ -34,8 +39,8 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
     public long TotalBytes => SystemFiles.Space(directory).TotalBytes;
 
-    /// <summary>The free space, with the reserve.</summary>
-    public long AvailableBytes => FreeBytes(directory);
+    /// <summary>The free space, with the reserve and with what the retained logs would release.</summary>
+    public long AvailableBytes => FreeBytes(directory) + RetainedBytes;
 
     /// <summary>The free space after the next flush, with the reserve.</summary>
     public long UnusedBytes => FreeBytes(directory) - UnflushedBytes;
@@ -45,6 +50,26 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     public void Add(IStore store, Func<long> borrowedBytes) => ImmutableInterlocked.TryAdd(ref _stores, store, borrowedBytes);
 
     public void Remove(IStore store) => ImmutableInterlocked.TryRemove(ref _stores, store, out _);
+
+    public void Add(IRetainedLog log) => ImmutableInterlocked.Update(ref _retainedLogs, logs => logs.Add(log));
+
+    public void Remove(IRetainedLog log) => ImmutableInterlocked.Update(ref _retainedLogs, logs => logs.Remove(log));
+
+    // The other half lets the stores grow without a release, which would discard the whole log.
+    public long AllowanceOf(IRetainedLog log)
+    {
+        var (own, all) = (log.SizeBytes, RetainedBytes);
+        var unneeded = SpareBytes + all - TemporaryMarginBytes - RewriteReserveBytes;
+        return Math.Max(0, (unneeded / 2) - (all - own));
+    }
+
+    // A member that needs a snapshot applies nothing, so the transfer may use all but the log's reserve.
+    public long ShortfallForSnapshot(long bytes)
+    {
+        long Shortfall() => Math.Max(0, bytes + SegmentLogOptions.ReservedDiskBytes - FreeBytes(directory));
+        var shortfall = Shortfall();
+        return shortfall > 0 && ReleaseRetainedLogs() ? Shortfall() : shortfall;
+    }
 
     // Every write checks the space, so the measurement is cached. It queries each store, so with more of them it is cached for longer.
     private TimeSpan MaxAge => TimeSpan.FromMilliseconds(8 + (2 * Math.Max(1, _stores.Count)));
@@ -68,25 +93,25 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     }
 
     /// <summary>Whether a temporary file may grow without causing writes to be rejected.</summary>
-    public bool HasSpaceForTemporary() => CanRewrite(SpareBytes - TemporaryMarginBytes);
+    public bool HasSpaceForTemporary() => Provide(spare => CanRewrite(spare - TemporaryMarginBytes));
 
     /// <summary>Whether compacted history may stay for lagging watchers.</summary>
     /// <remarks>It requires twice the reserve for rewrites, so that writes continue while the history is removed.</remarks>
     public bool HasSpaceForPinnedHistory() => Capacity() == DiskCapacity.Writes && _hasSpaceForPinnedHistory;
 
     /// <summary>Whether another store may open without causing writes to be rejected. The second one raises the reserve.</summary>
-    public bool HasSpaceForAnotherStore() => CanRewrite(SpareBytes - TemporaryMarginBytes, addedStores: 1);
+    public bool HasSpaceForAnotherStore() => Provide(spare => CanRewrite(spare - TemporaryMarginBytes, addedStores: 1));
 
     /// <summary>Measures what the files of other stores may take, and by how much their data can raise the reserve.</summary>
     public (long SpareBytes, long ReserveGrowthBytes) Headroom()
     {
         const long MaxReserveBytes = SharedCompactions * MaxRewriteBytes;
         var reserve = Math.Min(StoredBytes, MaxReserveBytes);
-        return (SpareBytes - TemporaryMarginBytes - reserve, MaxReserveBytes - reserve);
+        return (SpareBytes + RetainedBytes - TemporaryMarginBytes - reserve, MaxReserveBytes - reserve);
     }
 
     /// <summary>Whether the store may write so many bytes before it deletes the files that they replace.</summary>
-    public bool HasSpaceToRewrite(long bytes) => SpareBytes >= bytes;
+    public bool HasSpaceToRewrite(long bytes) => Provide(spare => spare >= bytes);
 
     // The free space beyond the reserve for the log and for flushes.
     private long SpareBytes => UnusedBytes - SegmentLogOptions.ReservedDiskBytes;
@@ -94,6 +119,10 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     private long UnflushedBytes => Sum(static store => store.Key.UnflushedBytes);
 
     private long StoredBytes => Sum(static store => store.Key.SizeBytes);
+
+    private long RetainedBytes => _retainedLogs.IsEmpty ? 0 : _retainedLogs.Sum(static log => log.SizeBytes);
+
+    private long RewriteReserveBytes => Math.Min(StoredBytes, MaxRewriteReserveBytes(addedStores: 0));
 
     private long BorrowedBytes => Sum(static store => store.Value());
 
@@ -117,14 +146,43 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
     // The store's size is queried only when it matters.
     private bool CanRewrite(long spareBytes, int addedStores = 0) =>
-        spareBytes >= (_stores.Count + addedStores > 1 ? SharedCompactions : 1) * MaxRewriteBytes || spareBytes >= StoredBytes;
+        spareBytes >= MaxRewriteReserveBytes(addedStores) || spareBytes >= StoredBytes;
+
+    private long MaxRewriteReserveBytes(int addedStores) => (_stores.Count + addedStores > 1 ? SharedCompactions : 1) * MaxRewriteBytes;
+
+    // Releases the retained logs only if their space is both needed and sufficient.
+    private bool Provide(Func<long, bool> isEnough)
+    {
+        var spare = SpareBytes;
+        return isEnough(spare) || (isEnough(spare + RetainedBytes) && ReleaseRetainedLogs());
+    }
+
+    // Returns whether there were any.
+    private bool ReleaseRetainedLogs()
+    {
+        var logs = _retainedLogs.Where(static log => log.SizeBytes > 0).ToList();
+        logs.ForEach(static log => log.Release());
+        if (logs.Count > 0)
+        {
+            Log.Released(logger, directory);
+        }
+
+        return logs.Count > 0;
+    }
 
     private DiskCapacity Measure()
     {
         // A collection may start or end while the disk is measured.
         var borrowedBefore = BorrowedBytes;
         var spare = SpareBytes;
-        _hasSpaceForPinnedHistory = CanRewrite(spare / 2);
+        if (!CanRewrite(spare + borrowedBefore) || spare < 0)
+        {
+            // The space is measured again in any case, because a log may have just shrunk by itself.
+            ReleaseRetainedLogs();
+            spare = SpareBytes;
+        }
+
+        _hasSpaceForPinnedHistory = CanRewrite((spare + RetainedBytes) / 2);
         if (spare < 0)
         {
             return DiskCapacity.Compactions;
@@ -154,5 +212,11 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
         [LoggerMessage(2, LogLevel.Warning, "Writes that need more space in {Directory} are rejected. {Shortage}")]
         public static partial void Short(ILogger logger, string directory, string shortage);
+
+        [LoggerMessage(
+            3,
+            LogLevel.Information,
+            "The space in {Directory} is needed, so the log that was kept for a lagging member is discarded. It will need a snapshot.")]
+        public static partial void Released(ILogger logger, string directory);
     }
 }

@@ -84,6 +84,7 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
         var settings = SettingsOf(Server, directory, tls) with
         {
             Host = host,
+            Disk = Server.Disk,
             FoundingRefusal = _foundingRefusal,
             RecoveryRevision = host is null && Server.Outer is not null
                 ? RecoveryRevision.After(ReplicaCopy.StateOf(store)?.Revision ?? 0, DateTimeOffset.UtcNow)

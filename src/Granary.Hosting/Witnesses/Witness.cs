@@ -45,7 +45,10 @@ internal static partial class Witness
         ServerOptions options, DataDirectory directory, Diagnostics diagnostics, CancellationToken cancellationToken)
     {
         var loggers = diagnostics.Loggers;
-        var settings = RaftEngineSettings.Of(options, directory.Raft, SiloTls.Load(options.ListenPeerUrls[0], options, loggers));
+        var settings = RaftEngineSettings.Of(options, directory.Raft, SiloTls.Load(options.ListenPeerUrls[0], options, loggers)) with
+        {
+            Disk = new DiskSpace(directory.Path, TimeProvider.System, loggers.CreateLogger<DiskSpace>()),
+        };
         using var port = new PeerPort(RaftEngineSettings.EndPointsOf(options));
         using var engine = await RaftEngine.Start(settings, port, store: null, loggers, cancellationToken);
         await using var monitoring = await WitnessMonitoring.Start(options, engine, diagnostics.Meters, loggers, cancellationToken);

@@ -34,6 +34,9 @@ public sealed record RaftEngineOptions
     /// <summary>Returns the settings of a journal in a directory.</summary>
     public required Func<string, SegmentLogOptions> Journal { get; init; }
 
+    /// <summary>The budget of the directory's disk. Without one, no log is retained, and a snapshot's size is not checked.</summary>
+    public IDiskBudget? Disk { get; init; }
+
     /// <summary>Secures the connections between members; null for none.</summary>
     public IPeerSecurity? Security { get; init; }
 

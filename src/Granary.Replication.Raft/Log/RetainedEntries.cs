@@ -6,7 +6,7 @@ namespace Granary.Replication.Raft.Log;
 /// <summary>Keeps the entries that have been trimmed from memory in temporary files, for the members that still lack them.</summary>
 /// <remarks>
 /// The entries are consecutive and committed, so they are valid in every term. They only save a snapshot: a restart or a failure of the
-/// disk discards them, and nothing needs to be recovered. One thread adds and discards, and any thread reads.
+/// disk discards them, and nothing needs to be recovered. One thread at a time adds and discards, and any thread reads.
 /// </remarks>
 /// <param name="createFile">Creates a file that is deleted when it is closed.</param>
 /// <param name="blockBytes">The entries are written and indexed in blocks of about this size.</param>

@@ -37,6 +37,19 @@ internal sealed class LogTrimmer(
 
     public async Task Run(CancellationToken stopping)
     {
+        options.Disk?.Add(retention);
+        try
+        {
+            await TrimRepeatedly(stopping);
+        }
+        finally
+        {
+            options.Disk?.Remove(retention);
+        }
+    }
+
+    private async Task TrimRepeatedly(CancellationToken stopping)
+    {
         while (true)
         {
             await WaitForWork(stopping);
@@ -47,13 +60,26 @@ internal sealed class LogTrimmer(
             {
                 // The replica has applied everything up to this base, so the flush covers it.
                 var trimmed = log.Base;
-                if (await OnOwnThread(TryFlush))
+                var flush = OnOwnThread(TryFlush);
+                await ReviewDuring(flush);
+                if (await flush)
                 {
                     _bytesSinceCheckpoint = 0;
-                    await log.Checkpoint(trimmed).WaitAsync(stopping);
+                    await ReviewDuring(log.Checkpoint(trimmed).WaitAsync(stopping));
                 }
             }
         }
+    }
+
+    // The work may be waiting for the disk space that the retained entries have.
+    private async Task ReviewDuring(Task work)
+    {
+        while (retention.SizeBytes > 0 && await Task.WhenAny(work, Task.Delay(Interval, CoarseClock.Instance)) != work)
+        {
+            retention.Review(new RaftIndex(published.Publication.ReplicatedIndex));
+        }
+
+        await work;
     }
 
     private Task WaitForWork(CancellationToken stopping)

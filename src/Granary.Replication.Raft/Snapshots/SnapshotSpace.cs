@@ -1,4 +1,3 @@
-using Granary.Log.Segments;
 using Granary.Platform;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Cluster;
@@ -22,14 +21,12 @@ internal sealed partial class SnapshotSpace(RaftEngineOptions options, ILogger l
 
     private bool IsNewReplica => options.Host is { IsEstablished: false };
 
-    private long SpareBytes => DiskLogFiles.FreeBytes(options.Directory.Path) - SegmentLogOptions.ReservedDiskBytes;
-
     /// <summary>Whether a transfer can get further than the last one. Repeating it earlier would only load the other members.</summary>
     public bool MayStartTransfer()
     {
-        if (_neededBytes > 0 && SpareBytes < _neededBytes)
+        if (_neededBytes > 0 && ShortfallFor(_neededBytes) is > 0 and var shortfall)
         {
-            Report($"it needs at least {(_neededBytes - SpareBytes + (1 << 20)) >> 20} MiB more");
+            Report($"it needs at least {(shortfall + (1 << 20)) >> 20} MiB more");
             return false;
         }
 
@@ -42,7 +39,7 @@ internal sealed partial class SnapshotSpace(RaftEngineOptions options, ILogger l
     public void RequireForChunk(int chunkBytes, long receivedBytes)
     {
         RequireForNewReplica(receivedBytes);
-        if (SpareBytes < chunkBytes)
+        if (ShortfallFor(chunkBytes) > 0)
         {
             _neededBytes = receivedBytes;
             throw new IOException("the disk is full");
@@ -75,6 +72,8 @@ internal sealed partial class SnapshotSpace(RaftEngineOptions options, ILogger l
 
     [LoggerMessage(45, LogLevel.Error, "This member needs a snapshot, and will lag until disk space is freed in {Directory}: {Reason}")]
     private static partial void LogFull(ILogger logger, string directory, string reason);
+
+    private long ShortfallFor(long bytes) => options.Disk?.ShortfallForSnapshot(bytes) ?? 0;
 
     private void Report(string reason)
     {
