@@ -33,6 +33,9 @@ internal sealed record ApiOptions
     /// <summary>Returns a named store's current quota, which is the same at all members.</summary>
     public Func<long>? StoreQuota { get; init; }
 
+    /// <summary>Measures the member's disk. Null without one, and for a named store, whose users must not learn of the others.</summary>
+    public Func<DiskUsage?>? MeasureDisk { get; init; }
+
     public required int MaxLearners { get; init; }
 
     /// <summary>Whether this member serves all requests even as a learner.</summary>

@@ -29,7 +29,8 @@ internal sealed class MaintenanceService(
     HealthProbe probe,
     ReplicaMaintenance maintenance,
     SnapshotCall snapshots,
-    ClusterQuota quota)
+    ClusterQuota quota,
+    ApiOptions options)
 {
     public Task<StatusResponse> Status(StatusRequest request, CallContext call)
     {
@@ -43,6 +44,11 @@ internal sealed class MaintenanceService(
             {
                 call.AddTrailer(ProductVersion.HoldMetadataKey, ClusterVersion.Supported.ToString(CultureInfo.InvariantCulture));
             }
+        }
+
+        if (call.Metadata(DiskUsage.MetadataKey) is not null && options.MeasureDisk?.Invoke() is { } disk)
+        {
+            call.AddTrailer(DiskUsage.MetadataKey, disk.Encode());
         }
 
         var state = replica.State;

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Granary.Api;
 using Granary.Log.Segments;
 using Granary.Platform;
 using Granary.Replication.Commits;
@@ -112,6 +113,24 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
     /// <summary>Whether the store may write so many bytes before it deletes the files that they replace.</summary>
     public bool HasSpaceToRewrite(long bytes) => Provide(spare => spare >= bytes);
+
+    /// <summary>Measures what takes the disk's space. Returns null if the disk cannot be read.</summary>
+    public DiskUsage? Usage()
+    {
+        try
+        {
+            // A store may have deleted a file since it was listed.
+            var files = new DirectoryInfo(directory).EnumerateFiles("*", new EnumerationOptions { RecurseSubdirectories = true });
+            var fileBytes = files.Sum(static file => file.Exists ? file.Length : 0);
+            var storeBytes = Math.Min(StoredBytes, fileBytes);
+            var reserveBytes = SegmentLogOptions.ReservedDiskBytes + UnflushedBytes + RewriteReserveBytes;
+            return new DiskUsage(TotalBytes, storeBytes, fileBytes - storeBytes, RetainedBytes, FreeBytes(directory), reserveBytes);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
 
     // The free space beyond the reserve for the log and for flushes.
     private long SpareBytes => UnusedBytes - SegmentLogOptions.ReservedDiskBytes;

@@ -22,15 +22,17 @@ internal static class StoreComposition
         var options = server.Options;
         services.AddSingleton(options).AddSingleton(storage.TemporarySpace);
         var grains = GrainSettings.Of(options);
+        var api = ApiSettings.Of(options);
         if (options is { Named: null, HasDataDirectory: true })
         {
             var isAdaptive = options.AutoCompactionMode == AutoCompactionMode.Adaptive;
             grains = grains with { DiskQuotaBytes = new DiskQuota(server.Disk, storage.Replica, isAdaptive, TimeProvider.System).Bytes };
+            api = api with { MeasureDisk = server.Disk.Usage };
         }
 
         services.AddGranaryStore(grains, storage.Replica, storage.Log, storage.Leadership);
         engine.AddStoreServices(services);
-        services.AddGranaryApi(ApiSettings.Of(options));
+        services.AddGranaryApi(api);
         services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();
         BackupService.AddTo(services, options, server.Diagnostics.Loggers);
     }

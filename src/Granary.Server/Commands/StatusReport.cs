@@ -25,6 +25,9 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
     /// <summary>The name of the member that it considers the leader; null if that is unknown.</summary>
     public string? LeaderName { get; init; }
 
+    /// <summary>What takes the space of its disk; null if it has none, or does not report that.</summary>
+    public DiskUsage? Disk { get; init; }
+
     public bool IsHealthy => Status.Errors.Count == 0;
 
     /// <summary>Asks a server. Granary returns its versions in trailers if the request has a header for that.</summary>
@@ -32,6 +35,7 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         async (invoker, options) =>
         {
             options.Headers!.Add(ProductVersion.MetadataKey, ProductVersion.Granary);
+            options.Headers.Add(DiskUsage.MetadataKey, "1");
             using var call = new Maintenance.MaintenanceClient(invoker).StatusAsync(new StatusRequest(), options);
             var status = await call.ResponseAsync;
             var trailers = call.GetTrailers();
@@ -39,6 +43,7 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
             return new StatusReport(server.Address, status, trailers.GetValue(ProductVersion.MetadataKey), isKnown ? cluster : null)
             {
                 HeldBackVersion = trailers.GetValue(ProductVersion.HoldMetadataKey),
+                Disk = DiskUsage.Decode(trailers.GetValue(DiskUsage.MetadataKey)),
             };
         },
         cancellationToken);
@@ -93,6 +98,11 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         Row("term, index", new Text($"{Status.RaftTerm}, {Status.RaftAppliedIndex}"));
         Row("store", new Text($"{ByteSize.Text(Status.DbSize)}, of which {ByteSize.Text(Status.DbSizeInUse)} in use"));
         Row("quota", new Markup(Quota()));
+        if (Disk is not null)
+        {
+            Row("disk", new Text(DescribeDisk(Disk)));
+        }
+
         if (Backup is not null)
         {
             Row("backup", new Markup(DescribeBackup(Backup)));
@@ -122,6 +132,16 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         ["dbSize"] = Status.DbSize,
         ["dbSizeInUse"] = Status.DbSizeInUse,
         ["dbSizeQuota"] = Status.DbSizeQuota,
+        ["disk"] = Disk is null ? null : new JsonObject
+        {
+            ["totalBytes"] = Disk.TotalBytes,
+            ["freeBytes"] = Disk.FreeBytes,
+            ["reserveBytes"] = Disk.ReserveBytes,
+            ["storeBytes"] = Disk.StoreBytes,
+            ["logBytes"] = Disk.LogBytes,
+            ["retainedLogBytes"] = Disk.RetainedLogBytes,
+            ["otherBytes"] = Disk.OtherBytes,
+        },
         ["backup"] = Backup is not { Enabled: true } backup ? null : new JsonObject
         {
             ["url"] = backup.Url,
@@ -132,6 +152,22 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
     }.ToJsonString();
 
     private static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
+
+    private static string DescribeDisk(DiskUsage disk)
+    {
+        var free = disk.TotalBytes == 0
+            ? "no size limit"
+            : $"{ByteSize.Text(disk.FreeBytes)} of {ByteSize.Text(disk.TotalBytes)} free; writes need {ByteSize.Text(disk.ReserveBytes)}";
+        (string Name, long Bytes)[] parts =
+        [
+            ("stores", disk.StoreBytes),
+            ("log and garbage", disk.LogBytes),
+            ("log for lagging members", disk.RetainedLogBytes),
+            ("other files", disk.OtherBytes),
+        ];
+        var used = parts.Where(static part => part.Bytes > 0).Select(static part => $"{part.Name}: {ByteSize.Text(part.Bytes)}");
+        return string.Join('\n', used.Prepend(free));
+    }
 
     private static string DescribeBackup(BackupStatusResponse backup)
     {

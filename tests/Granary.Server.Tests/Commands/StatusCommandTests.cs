@@ -37,6 +37,23 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task Status_shows_what_takes_the_disk()
+    {
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
+
+        var status = await Tool.Granary(Cancellation, "status", "--endpoint", server.Endpoint, "--json");
+        var table = await Tool.Granary(Cancellation, "status", "--endpoint", server.Endpoint);
+
+        using var json = JsonDocument.Parse(status.Output);
+        var disk = json.RootElement.GetProperty("disk");
+        long BytesOf(string part) => disk.GetProperty($"{part}Bytes").GetInt64();
+        Assert.Equal(BytesOf("total"), BytesOf("store") + BytesOf("log") + BytesOf("retainedLog") + BytesOf("other") + BytesOf("free"));
+        Assert.InRange(BytesOf("reserve"), 72 << 20, BytesOf("free"));
+        Assert.Contains("log and garbage: ", table.Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Status_of_a_server_that_is_not_there_is_one_line_and_exit_code_1()
     {
         var status = await Tool.Granary(Cancellation, "status", "--endpoint", "127.0.0.1:1");
