@@ -7,7 +7,9 @@ public sealed class SiloRetirementTests
     private static readonly SiloEvidence Silent = new() { ProbeTime = Seconds(15) };
     private static readonly SiloEvidence Stale = Silent with { HasMissedHeartbeats = true };
     private static readonly SiloEvidence Member = Silent with { HasReplica = true };
-    private static readonly SiloEvidence Killed = Silent with { RejectedFor = Seconds(6), RefusedFor = Seconds(6), IgnoredFor = Seconds(6) };
+
+    private static readonly SiloEvidence Killed =
+        Silent with { RejectedFor = Seconds(6), RefusedFor = Seconds(6), IgnoredFor = Seconds(6) };
 
     private static readonly SiloEvidence Reset = new()
     {

@@ -8,7 +8,7 @@ internal readonly record struct VoterQuota(long Bytes, long DiskBytes, bool IsFr
 {
     /// <summary>Returns the largest setting, or what the disks of a majority allow if a voter asks for that and it is more.</summary>
     /// <param name="known">The voters that have reported; at least one.</param>
-    /// <param name="unknown">The number of other voters with a replica. Their disks are assumed to be as large as the largest known.</param>
+    /// <param name="unknown">The number of other voters with a replica. Their disks count as the largest known.</param>
     public static long Combine(IReadOnlyList<VoterQuota> known, int unknown)
     {
         if (known.Any(static voter => voter.Bytes < 0))

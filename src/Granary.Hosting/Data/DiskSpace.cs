@@ -10,9 +10,9 @@ using Granary.Storage.Stores.Rocks;
 namespace Granary.Hosting.Data;
 
 /// <summary>
-/// Owns the budget of the data directory's disk, which it measures with a delay of some milliseconds. Three amounts are reserved, so that the store
-/// always has space for what is in the log: the log's own reserve, the size of the next flush, and, for all writes except deletions, the
-/// space to delete the existing data and rewrite the files without it.
+/// Owns the budget of the data directory's disk, which it measures with a delay of some milliseconds. Three amounts are reserved, so that
+/// the store always has space for what is in the log: the log's own reserve, the size of the next flush, and, for all writes except
+/// deletions, the space to delete the existing data and rewrite the files without it.
 /// </summary>
 /// <remarks>
 /// A garbage collection borrows from the third amount for a few seconds. Writes continue meanwhile. The logs that are retained for lagging

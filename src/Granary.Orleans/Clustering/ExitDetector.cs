@@ -8,7 +8,7 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Clustering;
 
 /// <summary>Declares a silo dead as soon as its process is known to be gone, instead of after Orleans' probes.</summary>
-/// <remarks>Without the evidence of a <see cref="SiloObservation"/>, as for a frozen process or a lost machine, the probes decide.</remarks>
+/// <remarks>Without that evidence, as for a frozen process or a lost machine, the probes decide.</remarks>
 internal sealed partial class ExitDetector(
     ClosedConnections connections, SiloChallenges challenges, IClusterMembershipService membership, IMembershipTable table,
     ILocalSiloDetails local, IOptions<ClusterMembershipOptions> options, IServiceProvider services, ILogger<ExitDetector> logger)
