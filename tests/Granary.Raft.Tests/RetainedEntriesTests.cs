@@ -89,6 +89,14 @@ public sealed class RetainedEntriesTests
     public void The_limit_follows_the_store(long store, bool isHeld, long expected) =>
         Assert.Equal(expected * Mebibyte, LogRetention.LimitOf(store * Mebibyte, 64 * Mebibyte, isHeld));
 
+    [Theory]
+    [InlineData(64, 100_000, 64)]
+    [InlineData(64, 100, 36)]
+    [InlineData(64, 0, 8)]
+    [InlineData(1, 0, 1)]
+    public void The_journal_keeps_less_for_a_lagging_member_on_a_disk_with_little_space(long log, long allowance, long expected) =>
+        Assert.Equal(expected * Mebibyte, LogRetention.JournalLimitOf(log * Mebibyte, allowance * Mebibyte));
+
     private static string Describe(RaftEntry entry) => $"{entry.Term} {entry.Kind} {Convert.ToHexString(entry.Payload.Span)}";
 
     private static RetainedEntries Filled(Func<FileStream> createFile)

@@ -21,6 +21,9 @@ internal sealed class LogTrimmer(
     private long _bytesSinceCheckpoint;
     private bool _isFlushRequested;
 
+    // The limit, or less while the disk has little space.
+    private long _currentLimit;
+
     // What a witness keeps by choice, as for a learner, stays well below the size at which it warns.
     private long Limit => Math.Min(options.LogBytes, options.IsWitness ? options.WitnessLogBytes / 4 : long.MaxValue);
 
@@ -54,7 +57,8 @@ internal sealed class LogTrimmer(
         {
             await WaitForWork(stopping);
             await Task.Delay(Interval, CoarseClock.Instance, stopping);
-            var mayRetain = log.SizeBytes > Limit || !retention.Entries.IsEmpty;
+            _currentLimit = retention.JournalLimit(Limit, log.SizeBytes);
+            var mayRetain = log.SizeBytes > _currentLimit || !retention.Entries.IsEmpty;
             _bytesSinceCheckpoint += mayRetain ? await OnOwnThread(TrimAndRetain) : Trim(limit: long.MaxValue);
             if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > CheckpointBytes)
             {
@@ -76,7 +80,7 @@ internal sealed class LogTrimmer(
     {
         while (retention.SizeBytes > 0 && await Task.WhenAny(work, Task.Delay(Interval, CoarseClock.Instance)) != work)
         {
-            retention.Review(new RaftIndex(published.Publication.ReplicatedIndex));
+            ReviewRetention();
         }
 
         await work;
@@ -96,9 +100,11 @@ internal sealed class LogTrimmer(
 
     private long TrimAndRetain()
     {
-        retention.Review(new RaftIndex(published.Publication.ReplicatedIndex));
-        return Trim(Limit);
+        ReviewRetention();
+        return Trim(_currentLimit);
     }
+
+    private void ReviewRetention() => retention.Review(new RaftIndex(published.Publication.ReplicatedIndex), Limit - _currentLimit);
 
     private long Trim(long limit)
     {
