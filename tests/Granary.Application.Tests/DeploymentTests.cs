@@ -19,6 +19,9 @@ public sealed class DeploymentTests
         JoinPlain,
         JoinReadReplica,
         JoinWitness,
+        ReturnWithEmptyDisk,
+        ReturnWithOldDisk,
+        ReturnWithLeftoverForce,
         FillDisk,
         CutPeerLink,
         StallDisk,
@@ -142,6 +145,7 @@ public sealed class DeploymentTests
         {
             <= Step.JoinDiskless => true,
             >= Step.FillDisk => hasFaults,
+            >= Step.ReturnWithEmptyDisk => deployment == ShopDeployment.Replicas && engine == ClusterEngine.Raft,
             _ => deployment == ShopDeployment.Replicas && (engine == ClusterEngine.Raft || step < Step.JoinReadReplica),
         });
         var steps = kinds.SelectMany(static step => Enumerable.Repeat(step, Tier.Count(quick: 1, full: 2))).ToArray();
@@ -166,6 +170,9 @@ public sealed class DeploymentTests
                 Step.FillDisk => OutlastFault(any, ReplicaFault.FullDisk),
                 Step.CutPeerLink => OutlastFault(any, ReplicaFault.CutPeerLink),
                 Step.StallDisk => OutlastFault(any, ReplicaFault.StalledDisk),
+                Step.ReturnWithEmptyDisk => ReturnWith(any, StartMistakes.EmptyDisk),
+                Step.ReturnWithLeftoverForce => ReturnWith(any, StartMistakes.LeftoverForce),
+                Step.ReturnWithOldDisk => ReturnWithOldDisk(any),
                 _ => JoinAndLeave(step, any),
             });
             await _ledger.Check(any);
@@ -194,6 +201,24 @@ public sealed class DeploymentTests
             await shop.Server.StartAgain(Cancellation);
         }));
         _ledger.RecordExit(shop, isClean: false);
+    }
+
+    private async Task ReturnWith(ShopInstance shop, Func<TestSupport.Server, Task> mistake)
+    {
+        AssertStoreFailedNoCall(await _ledger.Serve(Other(shop), async () =>
+        {
+            await ShopCluster.Stop(shop.Server);
+            await mistake(shop.Server);
+            await shop.Server.StartAgain(Cancellation);
+        }));
+        _ledger.RecordExit(shop, isClean: true);
+    }
+
+    private async Task ReturnWithOldDisk(ShopInstance shop)
+    {
+        await ReturnWith(shop, StartMistakes.SaveDisk);
+        await _ledger.PublishBurst(shop);
+        await ReturnWith(shop, StartMistakes.PutSavedDiskBack);
     }
 
     private async Task OutlastFault(ShopInstance shop, ReplicaFault fault)
