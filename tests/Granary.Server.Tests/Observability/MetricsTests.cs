@@ -131,7 +131,11 @@ public sealed partial class MetricsTests
         Assert.EndsWith("\n", text, StringComparison.Ordinal);
         var lines = text.Split('\n')[..^1];
         Assert.All(lines, line => Assert.Matches(line.StartsWith('#') ? Comment() : Sample(), line));
-        Assert.Equal(Names(plain).Count, Names(text).Count(name => !name.EndsWith("_created", StringComparison.Ordinal)));
+
+        // A metric appears with its first measurement, which may be made between two scrapes.
+        var later = await Http.GetStringAsync($"http://{server.Channel.Target}/metrics", Cancellation);
+        var count = Names(text).Count(name => !name.EndsWith("_created", StringComparison.Ordinal));
+        Assert.InRange(count, Names(plain).Count, Names(later).Count);
 
         // A histogram is complete: its last bucket counts every measurement, and it has a sum.
         var histograms = lines.Where(line => line.EndsWith(" histogram", StringComparison.Ordinal)).Select(line => line.Split(' ')[2]).ToList();
