@@ -130,6 +130,26 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     }
 
     [Fact]
+    public async Task A_removed_attribute_without_a_successor_is_reported()
+    {
+        const string Abandoned = "orleans/granary/streams/implicit/renamed/granary-changes-under%3Atold%2F";
+        await using var server = await Server.Start(Product.Granary, Cancellation);
+        await using var client = new GranaryClient(server.Address);
+        await Put(client, Abandoned);
+        var pending = await WritePredecessor(client, Progress.Start);
+        using var log = new RecordedLog();
+        var builder = Builder(server);
+        builder.Logging.AddProvider(log);
+        using var silo = builder.Build();
+
+        await silo.StartAsync(Cancellation);
+
+        await AssertNotes(silo, pending);
+        Assert.Equal((1, 1), (log.CountOf("No grain class"), log.CountOf(Abandoned)));
+        await silo.StopAsync(Cancellation);
+    }
+
+    [Fact]
     public async Task A_silo_without_any_provider_starts_in_development()
     {
         var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { EnvironmentName = Environments.Development });

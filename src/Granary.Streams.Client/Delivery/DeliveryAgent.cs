@@ -94,6 +94,7 @@ internal sealed partial class DeliveryAgent(
         try
         {
             var token = stopping.Token;
+            await checkpoints.ReportAbandoned(bindings.All, token);
             await LoadSubscriptions(token);
             Task[] loops = [FollowSubscriptions(token), CheckpointPeriodically(token), .. ownership.Watch(Rebalance, token)];
 

@@ -89,6 +89,18 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
         }
     }
 
+    /// <summary>Logs each predecessor that no binding continues. It cannot refuse, because another silo may have the class.</summary>
+    public async Task ReportAbandoned(IEnumerable<ImplicitBinding> bindings, CancellationToken cancellationToken)
+    {
+        var (markers, _) = await source.ReadAll(ReservedKeys.Under(store.Keys.ImplicitStarts), cancellationToken);
+        var continued = bindings.Select(binding => MarkerOf(binding.Predecessor.Partition(0)).Start);
+        var others = markers.Select(static marker => marker.Key).Except(continued).Select(static key => key.ToStringUtf8());
+        foreach (var key in others.Where(static key => key.Contains($"/{PredecessorSubscription.Kind}%3A", StringComparison.Ordinal)))
+        {
+            LogAbandoned(logger, key);
+        }
+    }
+
     // A predecessor may still be delivering and advancing its position. That only makes both deliver the same changes.
     private static long? InheritedPosition(KeyValue? marker, KeyValue? delivered) =>
         delivered is not null && long.TryParse(delivered.Value.Span, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
@@ -117,4 +129,12 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
 
     [LoggerMessage(2, LogLevel.Warning, "The silo waits for its store: it needs a leader to record where an implicit subscription starts.")]
     private static partial void LogWaiting(ILogger logger);
+
+    [LoggerMessage(
+        3,
+        LogLevel.Warning,
+        "No grain class of this silo continues the [ImplicitGranarySubscription] that the key {Key} records, so it gets no changes. " +
+        "The class needs its old name, a key interface such as IGrainWithStringKey, and [ImplicitStreamSubscription] for both " +
+        "CommitStream.KeysUnder and PrefixesUnder with the old prefix. If the subscription is obsolete, delete that key.")]
+    private static partial void LogAbandoned(ILogger logger, string key);
 }

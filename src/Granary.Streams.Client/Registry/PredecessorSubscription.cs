@@ -9,14 +9,16 @@ namespace Granary.Streams.Registry;
 /// </remarks>
 internal sealed record PredecessorSubscription(string ServiceId, GrainType Type, string Prefix)
 {
+    public const string Kind = "granary-changes-under";
+
     /// <summary>The key of the last delivered revision. Only 0.2.0-alpha.0.1373 has checkpoints of partitions instead.</summary>
     public string DeliveredKey =>
         string.Join('/', new[] { "orleans", ServiceId, "subscriptions", $"{Type}", Prefix }.Select(Uri.EscapeDataString));
 
-    public PartitionId Partition(int index) => new(Type, "granary-changes-under:" + Prefix, index);
+    public PartitionId Partition(int index) => new(Type, $"{Kind}:{Prefix}", index);
 
     public OrleansConfigurationException NeedsPair() => new(
         $"The grain type {Type} has had [ImplicitGranarySubscription(\"{Prefix}\")], which delivered both {Prefix}ID and the keys under "
         + $"{Prefix}ID/. To miss none of them, give its class both [ImplicitStreamSubscription(CommitStream.KeysUnder + \"{Prefix}\")] and "
-        + $"[ImplicitStreamSubscription(CommitStream.PrefixesUnder + \"{Prefix}\")]. A later deployment can remove the one that is unused.");
+        + $"[ImplicitStreamSubscription(CommitStream.PrefixesUnder + \"{Prefix}\")]. A later deployment can remove the unused one.");
 }

@@ -191,8 +191,8 @@ internal sealed class GrainSubscriber(
         }
 
         return _attached.GetValueOrDefault(id) ?? throw new InvalidOperationException(
-            $"{Name} has not resumed its subscription {id} to {stream}. Implement IStreamSubscriptionObserver, or in OnActivateAsync "
-            + "call ResumeAsync or UnsubscribeAsync on each handle from GetAllSubscriptionHandles.");
+            $"{Name} has not resumed its subscription {id} to {stream}. Implement IStreamSubscriptionObserver and call ResumeAsync in "
+            + "OnSubscribed, or in OnActivateAsync call ResumeAsync or UnsubscribeAsync on each handle from GetAllSubscriptionHandles.");
     }
 
     /// <summary>Attaches a handler to the epoch that a request to the registry returns. After a failure, the old handler stays.</summary>
