@@ -53,6 +53,7 @@ internal sealed class Deployment : IDisposable
         if (isEmbedded)
         {
             var flags = IsTest ? TestSettings.Read(configuration, contentRoot) : SettingsSection.Read(configuration, contentRoot);
+            ServerDirectories = [.. SettingsSection.ServerDirectories(configuration)];
             IsUnconfigured = flags.Count == 0;
             HasEngineSetting = flags.ContainsKey("engine");
             Server = Configure(flags, contentRoot);
@@ -80,6 +81,9 @@ internal sealed class Deployment : IDisposable
 
     /// <summary>The names of the settings that are meant for another kind of deployment.</summary>
     public string[] IgnoredSettings { get; } = [];
+
+    /// <summary>Where the application has its store if it used to run as the server, with the server's settings.</summary>
+    public string[] ServerDirectories { get; } = [];
 
     public bool IsUnconfigured { get; }
 

@@ -24,14 +24,15 @@ internal sealed class NewStoreCheck(Deployment deployment, IHostEnvironment envi
 
         var isDevelopment = environment.IsDevelopment();
         var used = deployment.UsedDirectories;
+        var lifetime = isDevelopment ? null : DirectoryLifetime.OfProcess(environment);
         return deployment.RefusalOf(new EmptyStart($"The store in {Directory}")
         {
-            ShortLived = isDevelopment ? null : DirectoryLifetime.OfProcess(environment).WhyShort(Directory, deployment.HasDefaultDirectory),
+            ShortLived = lifetime?.WhyShort(Directory, deployment.HasDefaultDirectory),
             Backup = deployment.Server!.Backup.Url is { } url ? await FindBackup(url, cancellationToken) : null,
 
             // Developers delete their data to start from scratch.
             IsEmptied = !isDevelopment && used.Contains(Directory),
-            UnusedDirectories = [.. used.WithStores().Except([Directory])],
+            UnusedDirectories = [.. used.WithStores(deployment.ServerDirectories).Except([Directory])],
             Generation = used.Generation(),
         });
     }

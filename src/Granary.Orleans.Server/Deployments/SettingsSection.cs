@@ -56,6 +56,12 @@ internal static partial class SettingsSection
         .Where(static setting => ByKey.GetValueOrDefault(Bare(setting.Key))?.Name == "data-dir" && setting.Value is { Length: > 0 })
         .Select(setting => Path.GetFullPath(setting.Value!.Trim(), contentRoot));
 
+    /// <summary>Returns the data directories that the <c>granary</c> program would use with this process's flags and variables.</summary>
+    public static IEnumerable<string> ServerDirectories(IConfiguration configuration) =>
+        new[] { configuration["data-dir"], configuration["GRANARY_DATA_DIR"], configuration["ETCD_DATA_DIR"], "default.granary" }
+            .Where(static path => !string.IsNullOrWhiteSpace(path))
+            .Select(static path => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path!)));
+
     /// <summary>Returns the variables that the <c>granary</c> program would read, such as <c>ETCD_DATA_DIR</c>.</summary>
     public static IEnumerable<string> ServerVariables(IConfiguration configuration) => configuration.GetChildren()
         .Select(static setting => setting.Key)

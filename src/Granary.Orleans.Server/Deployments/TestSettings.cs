@@ -49,7 +49,8 @@ internal static class TestSettings
     }
 
     // Any other source, such as a file, the environment or a vault, is one that the application reads in production too.
-    private static bool IsOfCode(IConfigurationProvider source) => source is MemoryConfigurationProvider or CommandLineConfigurationProvider;
+    private static bool IsOfCode(IConfigurationProvider source) =>
+        source is MemoryConfigurationProvider or CommandLineConfigurationProvider;
 
     private static IEnumerable<IConfigurationProvider> ProvidersOf(IConfiguration configuration) =>
         ((configuration as IConfigurationRoot)?.Providers ?? []).SelectMany(

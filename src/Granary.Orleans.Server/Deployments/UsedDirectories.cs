@@ -4,7 +4,7 @@ using Granary.Log.Segments;
 
 namespace Granary.Orleans.Server.Deployments;
 
-/// <summary>The data directories that instances of this content root have used: the default ones, and those of which it has a record.</summary>
+/// <summary>The data directories that instances of this content root have used: the default ones, and the recorded ones.</summary>
 /// <remarks>A record is a file in the default directories' folder. A content root that is read-only or replaced has none.</remarks>
 /// <param name="defaults">That folder.</param>
 /// <param name="name">This instance's name.</param>

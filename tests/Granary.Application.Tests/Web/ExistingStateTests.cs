@@ -35,6 +35,18 @@ public sealed class ExistingStateTests : WebTest
         Assert.Equal(1, await AddOnce("Granary:DataDir=data", "environment=Development"));
     }
 
+    [Theory]
+    [InlineData("data-dir")]
+    [InlineData("GRANARY_DATA_DIR")]
+    public async Task A_directory_that_only_a_setting_of_the_server_names_is_not_left_unused(string setting)
+    {
+        var data = Path.Combine(ContentRoot, "data");
+        await AddOnce("Granary:DataDir=data");
+        Directory.Delete(Path.Combine(ContentRoot, ".granary"), recursive: true);
+
+        await Refusal($"store in {data}:", $"{setting}={data}");
+    }
+
     [Fact]
     public async Task An_empty_directory_beside_a_backup_is_refused_until_it_is_restored()
     {
