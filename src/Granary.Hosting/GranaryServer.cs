@@ -66,7 +66,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     /// <summary>Starts a server, and replaces it whenever it asks for a restart. Returns the last one.</summary>
     /// <param name="options">The server's settings.</param>
     /// <param name="cancellationToken">A token that cancels the start.</param>
-    /// <param name="configureSilo">Adds the services that depend on the server's host. They follow the server's own, and replace them.</param>
+    /// <param name="configureSilo">Adds the services that depend on the server's host. They replace the server's own.</param>
     /// <param name="supervise">
     /// Waits for the end of each started server, disposes of it, and returns whether to start another. If it is null, the first server that
     /// has started is returned, and serves until it is disposed.

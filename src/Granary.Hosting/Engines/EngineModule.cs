@@ -42,7 +42,7 @@ internal abstract class EngineModule(ServerContext server, PeerNetwork network)
     /// <summary>Adds the silo's identity and membership table, which the engine keeps. It may wait for the cluster.</summary>
     public abstract Task AddSiloMembership(IServiceCollection services, CancellationToken cancellationToken);
 
-    /// <summary>Returns why the application must not get a new, empty store in a directory; null if it may, or if none would arise.</summary>
+    /// <summary>Returns why the application must not get an empty store in a directory; null if it may, or if none would arise.</summary>
     protected async Task<string?> RefusalOfNewStore(DataDirectory directory, CancellationToken cancellationToken)
     {
         var mayCreate = Options is { Named: null, Restore.Target: null, Raft: { IsJoining: false, IsReadReplica: false } };

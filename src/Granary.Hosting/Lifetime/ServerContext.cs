@@ -22,7 +22,8 @@ internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnost
     /// <inheritdoc cref="DiskReplica.SharedBlocks"/>
     public BlockCache? SharedBlocks { get; init; }
 
-    /// <summary>Whether the silo has Orleans clients or the dashboard. Their grains do not follow the leader, and leave only a dead silo.</summary>
+    /// <summary>Whether the silo has Orleans clients or the dashboard.</summary>
+    /// <remarks>Their grains do not follow the leader, and leave only a dead silo.</remarks>
     public bool FailsOverGrains => Options.ListenOrleansUrl is not null || Options.EnableGrainDashboard;
 
     /// <summary>Locks a data directory until the resources are released, and migrates its data.</summary>

@@ -69,7 +69,8 @@ internal sealed class DeclaredTypeBinder : ISerializationBinder
         catch (JsonSerializationException)
         {
             var name = string.IsNullOrWhiteSpace(assemblyName) ? typeName : $"{typeName},{assemblyName}";
-            if (_services.GetRequiredService<TypeResolver>().TryResolveType(RenamedAssemblyBinder.Rename(name), out var type) && IsAllowed(type))
+            var types = _services.GetRequiredService<TypeResolver>();
+            if (types.TryResolveType(RenamedAssemblyBinder.Rename(name), out var type) && IsAllowed(type))
             {
                 return type;
             }

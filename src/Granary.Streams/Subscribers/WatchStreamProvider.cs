@@ -3,7 +3,7 @@ using Orleans.Runtime;
 
 namespace Granary.Streams.Subscribers;
 
-/// <summary>Provides the stream of the watched keys to the watch hubs of the store's silo, each of which brings its store's subscriber.</summary>
+/// <summary>Provides the stream of the watched keys to the watch hubs, each of which brings its store's subscriber.</summary>
 internal sealed class WatchStreamProvider(IServiceProvider services) : KeyStreamProvider(services)
 {
     public override ISubscriber CurrentSubscriber(StreamId stream) =>

@@ -208,7 +208,8 @@ public sealed class RequestTimeoutTests : IAsyncLifetime
     private async Task<EtcdException?> Call(IMessage request)
     {
         var method = Service<RpcMethods>().All.First(one => one.Descriptor.InputType == request.Descriptor && one.Unary is not null);
-        using var call = new InProcessCall(method.Path, new CallOrigin(Caller.Server, "in-cluster"), requiresLeader: false, default, default);
+        var origin = new CallOrigin(Caller.Server, "in-cluster");
+        using var call = new InProcessCall(method.Path, origin, requiresLeader: false, default, default);
         return (await Service<RequestPipeline>().Unary(method, request, call)).Failure;
     }
 
