@@ -1,5 +1,6 @@
 using Granary.Client;
 using Granary.Orleans.Server.Deployments;
+using Granary.Orleans.Storage;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -15,7 +16,7 @@ internal sealed class ServiceIdCheck(
     private const int MaxNamedServices = 10;
 
     // Every start records the number of the service's queues, so a service without any state is known too.
-    private static readonly string[] StateFolders = ["storage", "reminders", "queues"];
+    private static readonly string[] OtherFolders = ["reminders", "queues"];
     private static readonly RangeOptions FirstKey = new() { Limit = 1, KeysOnly = true };
 
     private ulong _storeId;
@@ -72,8 +73,9 @@ internal sealed class ServiceIdCheck(
 
     private async Task<bool> HasState(string service, CancellationToken cancellationToken)
     {
-        var keys = StateFolders.Select(folder => KeyRange.Prefix($"{Root}{Uri.EscapeDataString(service)}/{folder}/"));
-        var found = await Task.WhenAll(keys.Select(range => FirstKeyIn(range, cancellationToken)));
+        var prefixes = OtherFolders.Select(folder => $"{Root}{Uri.EscapeDataString(service)}/{folder}/")
+            .Prepend(GranaryGrainStorage.PrefixOf(service));
+        var found = await Task.WhenAll(prefixes.Select(prefix => FirstKeyIn(KeyRange.Prefix(prefix), cancellationToken)));
         return Array.Exists(found, static key => key is not null);
     }
 
