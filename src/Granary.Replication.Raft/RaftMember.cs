@@ -62,7 +62,7 @@ internal sealed class RaftMember : IAsyncDisposable
         RaftLeader = new RaftLeader(_raft, log, View, Published, states, _handover, alignment, binding, NewFeeds);
         State = new ClusterStateClient(_raft, RaftLeader, Client, View, Contact, Lifetime);
         VoteRelease = new VoteRelease(_raft, log, View, RaftLeader, Client, logger);
-        _sender = new ReplicaSender(Stored);
+        _sender = new ReplicaSender(Stored, options.Disk, options.Clock, logger);
         var retention = new LogRetention(options, Stored, logger);
         log.Retained = retention.Entries;
         _trimmer = new LogTrimmer(options, log, Published, Stored, retention);

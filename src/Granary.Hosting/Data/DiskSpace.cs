@@ -16,7 +16,8 @@ namespace Granary.Hosting.Data;
 /// </summary>
 /// <remarks>
 /// A garbage collection borrows from the third amount for a few seconds. Writes continue meanwhile. The logs that are retained for lagging
-/// members get half of what nothing else needs, and are released before any other use of the disk is refused.
+/// members get half of what nothing else needs, and are released before any other use of the disk is refused. The snapshots that are sent
+/// to those members may pin as much.
 /// </remarks>
 internal sealed partial class DiskSpace(string directory, TimeProvider time, ILogger logger) : IDiskBudget
 {
@@ -45,6 +46,8 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
     /// <summary>The free space after the next flush, with the reserve.</summary>
     public long UnusedBytes => FreeBytes(directory) - UnflushedBytes;
+
+    public long UnneededBytes => SpareBytes + RetainedBytes + BorrowedBytes - TemporaryMarginBytes - RewriteReserveBytes;
 
     /// <summary>Reserves space for a store, until it is removed.</summary>
     /// <param name="borrowedBytes">Returns the space that its garbage collection is using.</param>

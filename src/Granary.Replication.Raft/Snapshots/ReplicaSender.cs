@@ -1,18 +1,33 @@
 using Google.Protobuf;
 using Granary.Files;
+using Granary.Replication.Engines;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas.Views;
+using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Raft.Snapshots;
 
-/// <summary>Serves copies of this member's replica, one chunk per request. A transfer outlives its connection, so the receiver resumes after a cut.</summary>
-internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
+/// <summary>
+/// Serves copies of this member's replica, one chunk per request. A transfer outlives its connection, so the receiver resumes after a cut.
+/// </summary>
+/// <remarks>
+/// A transfer pins what is overwritten meanwhile. It ends when half of the disk's unneeded space is gone, before any write is rejected. The
+/// log of those writes would not have been kept either, so the copy would have been too old on arrival.
+/// </remarks>
+internal sealed partial class ReplicaSender(StoredReplica stored, IDiskBudget? disk, TimeProvider time, ILogger logger) : IDisposable
 {
     /// <summary>How long an idle transfer is kept.</summary>
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(60);
 
+    /// <summary>The time for the store to reclaim what a transfer has pinned. The next one would start from less space.</summary>
+    public static readonly TimeSpan ReclaimTime = TimeSpan.FromSeconds(10);
+
+    // Without this, a member whose disk is nearly full could send no copy, even with few writes.
+    private const long MinPinnedBytes = 16 << 20;
+
+    private readonly LastSeen _lackedSpace = new(time);
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, Transfer> _transfers = [];
     private bool _isDisposed;
@@ -21,12 +36,13 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
     public Task<Chunk?> Read(ulong receiver, ChunkRequest request) =>
         Task.Factory.StartNew(() => Next(receiver, request), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    /// <summary>Ends the idle transfers, whose store snapshots pin deleted data.</summary>
+    /// <summary>Ends the transfers that are idle or pin too much.</summary>
     public void Expire()
     {
         lock (_gate)
         {
             _transfers.Where(static pair => !pair.Value.Used.IsWithin(IdleTimeout)).Select(static pair => pair.Key).ToList().ForEach(End);
+            EndIfSpaceIsNeeded();
         }
     }
 
@@ -43,18 +59,42 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
     {
         lock (_gate)
         {
+            EndIfSpaceIsNeeded();
             if (_transfers.GetValueOrDefault(receiver) is not { } transfer || transfer.Id != request.TransferId)
             {
-                if (_isDisposed || request.Number > 0 || stored.Replica is not { } replica || replica.State.AppliedIndex < request.MinRecord)
+                var mayStart = !_isDisposed && request.Number == 0 && !_lackedSpace.IsWithin(ReclaimTime);
+                if (!mayStart || stored.Replica is not { } replica || replica.State.AppliedIndex < request.MinRecord)
                 {
                     return null;
                 }
 
                 End(receiver);
-                transfer = _transfers[receiver] = new Transfer(request.TransferId, replica.View());
+                var unneeded = disk?.UnneededBytes ?? 0;
+                transfer = _transfers[receiver] = new Transfer(request.TransferId, replica.View())
+                {
+                    MinUnneededBytes = unneeded - Math.Max(MinPinnedBytes, unneeded / 2),
+                };
             }
 
             return transfer.Read(request.Number);
+        }
+    }
+
+    [LoggerMessage(
+        47,
+        LogLevel.Warning,
+        "Stopped sending a snapshot to member {Member:x}, because writes need the disk space that it pins. " +
+        "That member will lag until there are fewer writes, or this disk has more space.")]
+    private static partial void LogLacksSpace(ILogger logger, ulong member);
+
+    private void EndIfSpaceIsNeeded()
+    {
+        var pinning = _transfers.Where(pair => !pair.Value.IsFinished && disk?.UnneededBytes < pair.Value.MinUnneededBytes);
+        foreach (var (receiver, _) in pinning.ToList())
+        {
+            End(receiver);
+            _lackedSpace.Mark();
+            LogLacksSpace(logger, receiver);
         }
     }
 
@@ -75,6 +115,10 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
         private bool _isDisposed;
 
         public ulong Id => id;
+
+        public required long MinUnneededBytes { get; init; }
+
+        public bool IsFinished => _isDisposed;
 
         public LastSeen Used { get; } = new();
 

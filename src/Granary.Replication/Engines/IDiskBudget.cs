@@ -3,6 +3,9 @@ namespace Granary.Replication.Engines;
 /// <summary>Grants an engine the disk space that it uses beyond its replica and its journal. All stores of a process share it.</summary>
 public interface IDiskBudget
 {
+    /// <summary>Measures how much more the stores may take before a write is rejected, with a margin. It may be negative.</summary>
+    long UnneededBytes { get; }
+
     /// <summary>Counts a log's files, and releases them when anything else needs their space, until it is removed.</summary>
     void Add(IRetainedLog log);
 
