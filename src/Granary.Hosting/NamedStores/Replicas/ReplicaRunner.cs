@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using Granary.Api.Metrics;
 using Granary.Backup.Uploading;
 using Granary.Hosting.Data;
+using Granary.Hosting.Engines;
 using Granary.Hosting.NamedStores.Routing;
 using Granary.Mvcc.Auth;
 using Granary.Platform;
@@ -241,7 +242,8 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             _open = open;
             await OpenInTurn(open, cancellationToken);
             await open.Start(cancellationToken);
-            await BumpRevision(open.Storage!).WaitAsync(cancellationToken);
+            var recoveredTo = _row.IsForced ? _row.RecoveryRevision : 0;
+            await RecoveryBump.Append(recoveredTo, open.Storage!.Replica, open.Storage.Log).WaitAsync(cancellationToken);
             _error = "";
             _isServing = true;
             _firstAttempt.TrySetResult();
@@ -254,12 +256,6 @@ internal sealed partial class ReplicaRunner : IReplicaHost
             _open = null;
         }
     }
-
-    // It comes before the first client, and is repeated after a crash until it is in the log.
-    private Task BumpRevision(ServerStorage storage) =>
-        _row is { IsForced: true, RecoveryRevision: > 0 and var revision } && storage.Replica.State.CompactedRevision < revision
-            ? storage.Log.Administer(new RevisionBumpRecord(revision), Caller.Server)
-            : Task.CompletedTask;
 
     private async Task OpenInTurn(OpenReplica open, CancellationToken cancellationToken)
     {
