@@ -36,9 +36,11 @@ public sealed class ReplicaSenderTests : IDisposable
     [Fact]
     public async Task A_stalled_transfer_ends_too_and_the_next_waits_until_its_space_is_reclaimed()
     {
-        _disk.UnneededBytes = 200 << 20;
+        _disk.UnneededBytes = 50 << 20;
         Assert.NotNull(await Read(transfer: 1, chunk: 0));
 
+        _disk.UnneededBytes = 200 << 20;
+        _sender.Expire();
         _disk.UnneededBytes = 50 << 20;
         _sender.Expire();
         _disk.UnneededBytes = 200 << 20;

@@ -69,11 +69,7 @@ internal sealed partial class ReplicaSender(StoredReplica stored, IDiskBudget? d
                 }
 
                 End(receiver);
-                var unneeded = disk?.UnneededBytes ?? 0;
-                transfer = _transfers[receiver] = new Transfer(request.TransferId, replica.View())
-                {
-                    MinUnneededBytes = unneeded - Math.Max(MinPinnedBytes, unneeded / 2),
-                };
+                transfer = _transfers[receiver] = new Transfer(request.TransferId, replica.View(), disk);
             }
 
             return transfer.Read(request.Number);
@@ -89,8 +85,7 @@ internal sealed partial class ReplicaSender(StoredReplica stored, IDiskBudget? d
 
     private void EndIfSpaceIsNeeded()
     {
-        var pinning = _transfers.Where(pair => !pair.Value.IsFinished && disk?.UnneededBytes < pair.Value.MinUnneededBytes);
-        foreach (var (receiver, _) in pinning.ToList())
+        foreach (var (receiver, _) in _transfers.Where(static pair => pair.Value.PinsTooMuch()).ToList())
         {
             End(receiver);
             _lackedSpace.Mark();
@@ -106,21 +101,30 @@ internal sealed partial class ReplicaSender(StoredReplica stored, IDiskBudget? d
         }
     }
 
-    private sealed class Transfer(ulong id, ReplicaView view) : IDisposable
+    private sealed class Transfer(ulong id, ReplicaView view, IDiskBudget? disk) : IDisposable
     {
         private readonly long _lastRecord = view.State.AppliedIndex;
         private readonly IEnumerator<byte[]> _chunks = ReplicaCopy.Chunks(view.Snapshot).GetEnumerator();
+        private long _mostUnneededBytes = disk?.UnneededBytes ?? 0;
         private long _number = -1;
         private Chunk? _current;
         private bool _isDisposed;
 
         public ulong Id => id;
 
-        public required long MinUnneededBytes { get; init; }
-
-        public bool IsFinished => _isDisposed;
-
         public LastSeen Used { get; } = new();
+
+        // Measured from the most that there was, because earlier garbage that is reclaimed meanwhile would hide the pin.
+        public bool PinsTooMuch()
+        {
+            if (_isDisposed || disk?.UnneededBytes is not { } unneeded)
+            {
+                return false;
+            }
+
+            _mostUnneededBytes = Math.Max(_mostUnneededBytes, unneeded);
+            return _mostUnneededBytes - unneeded > Math.Max(MinPinnedBytes, _mostUnneededBytes / 2);
+        }
 
         // The current chunk is kept, because its response may be lost.
         public Chunk? Read(long number)
