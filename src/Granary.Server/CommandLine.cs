@@ -69,7 +69,8 @@ internal static class CommandLine
         [
             serve, StatusCommand.Create(), TopCommand.Create(), RangesCommand.Create(), LimitCommand.Create(), StreamsCommand.Create(),
             StoreCommand.Create(), SnapshotCommand.Create(), BackupCommand.Create(),
-            ImportCommand.Create(), CheckCommand.Create(), WhoAmICommand.Create(), CompletionCommand.Create(), version, help,
+            ImportCommand.Create(), CheckCommand.Create(), WhoAmICommand.Create(), ProxyCommand.Create(), CertificateCommand.Create(),
+            CompletionCommand.Create(), version, help,
         ];
         foreach (var command in commands)
         {

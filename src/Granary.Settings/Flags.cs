@@ -241,6 +241,16 @@ internal static class Flags
             new("restore-history", "ID", "The backup history that --restore-to reads (default: the only one).",
                 (o, v) => o with { Restore = o.Restore with { History = v } }, IsOwn: true),
         ]),
+        new("Cluster secret",
+        [
+            new("secret-file", "FILE",
+                "A file with the secret that members and clients share. It gives mutual TLS to the peer URLs, and to the client URLs "
+                + "unless --cert-file is set. Further lines are accepted too, while it is being replaced (default: none).",
+                (o, v) => o with { Secret = ClusterSecret.Read(v) }, IsOwn: true),
+            new("secret", "SECRET", "The secret itself, instead of --secret-file. Pass it in the environment, not on the command line.",
+                (o, v) => o with { Secret = o.Secret is null ? ClusterSecret.Parse(v) : throw new FormatException("--secret-file is set too") },
+                IsOwn: true),
+        ]),
         new("Client TLS",
         [
             new("cert-file", "FILE", "Server certificate in PEM, followed by its intermediate CAs. Reloaded when it changes.",

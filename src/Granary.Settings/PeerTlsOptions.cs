@@ -1,6 +1,6 @@
 namespace Granary.Settings;
 
-/// <summary>The TLS settings for connections between members; unused if the peer URL is http://.</summary>
+/// <summary>The TLS settings for connections between members; unused if the peer URL is http:// and there is no secret.</summary>
 internal sealed record PeerTlsOptions
 {
     /// <summary>PEM file of this member's certificate.</summary>
@@ -35,7 +35,10 @@ internal sealed record PeerTlsOptions
     /// <summary>Whether each member generates a self-signed certificate. The others verify it only if they share a database.</summary>
     public bool AutoTls { get; init; }
 
-    public bool HasCertificate => CertificateFile is not null || KeyFile is not null;
+    /// <summary>The secret that replaces all other settings.</summary>
+    public ClusterSecret? Secret { get; init; }
 
-    public bool RequiresClientCertificate => AutoTls || ClientCertAuth || TrustedCaFile is not null;
+    public bool HasCertificate => CertificateFile is not null || KeyFile is not null || Secret is not null;
+
+    public bool RequiresClientCertificate => AutoTls || ClientCertAuth || TrustedCaFile is not null || Secret is not null;
 }

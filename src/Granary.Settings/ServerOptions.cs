@@ -207,6 +207,9 @@ internal sealed record ServerOptions
     /// <summary>Where writes, logins and denied calls are recorded: a file or stderr; null disables the audit log.</summary>
     public string? AuditLog { get; init; }
 
+    /// <summary>The cluster's secret. <see cref="Tls"/> and <see cref="PeerTls"/> have it too, if it secures their ports.</summary>
+    public ClusterSecret? Secret { get; init; }
+
     public TlsOptions Tls { get; init; } = new();
 
     public PeerTlsOptions PeerTls { get; init; } = new();

@@ -114,6 +114,7 @@ internal static class SettingsReader
             throw new SettingsException("--enable-grain-dashboard is part of the console, and requires --enable-console and --enable-grpc-gateway");
         }
 
+        options = SecretSettings.Apply(options);
         string[] advisories =
         [
             .. settings.Where(StartsWithTilde).Select(TildeAdvisory),

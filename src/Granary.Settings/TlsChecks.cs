@@ -11,7 +11,7 @@ internal static class TlsChecks
         var tls = options.Tls;
         if (options.AllListenUrls.FirstOrDefault(static url => url.IsSecure) is not { } secure)
         {
-            return tls.RequiresClientCertificate
+            return tls is { RequiresClientCertificate: true, Secret: null }
                 ? ["--client-cert-auth and --trusted-ca-file have no effect, because no client URL uses TLS: clients connect without a certificate. Listen on https:// to require one"]
                 : [];
         }

@@ -40,9 +40,15 @@ internal sealed record TlsOptions
     /// <summary><see cref="SslProtocols.None"/> for the newest that there is.</summary>
     public SslProtocols MaxVersion { get; init; }
 
-    public bool HasCertificate => CertificateFile is not null || KeyFile is not null;
+    /// <summary>The secret that replaces the certificate and the CAs.</summary>
+    public ClusterSecret? Secret { get; init; }
 
-    public bool RequiresClientCertificate => ClientCertAuth || TrustedCaFile is not null;
+    /// <summary>The hosts that a certificate from the secret names.</summary>
+    public IReadOnlyList<string> Hosts { get; init; } = [];
+
+    public bool HasCertificate => CertificateFile is not null || KeyFile is not null || Secret is not null;
+
+    public bool RequiresClientCertificate => ClientCertAuth || TrustedCaFile is not null || Secret is not null;
 
     /// <summary>The enabled TLS versions.</summary>
     public SslProtocols Protocols =>

@@ -22,7 +22,8 @@ internal sealed class ClientTls
     public ClientTls(GranaryClientOptions options, ILogger logger)
     {
         _logger = logger;
-        _complete = options.Tls;
+        var secret = ClientSettings.SecretOf(options.EffectiveSecret, file: null, prefix: "");
+        _complete = secret is null ? options.Tls : OptionsOf(secret);
         _fixedCertificate = options.ClientCertificate;
         _fixedAuthorities = new X509Certificate2Collection(options.TrustedAuthorities);
 
@@ -32,6 +33,15 @@ internal sealed class ClientTls
         _fixedAuthorities.RemoveRange(authorities?.Certificates ?? []);
         _current = new ClientCertificates(authorities, client);
     }
+
+    /// <summary>Returns the settings with which both sides prove a cluster's secret. The server's host name does not matter.</summary>
+    public static SslClientAuthenticationOptions OptionsOf(ClusterSecret secret) => new()
+    {
+        ClientCertificateContext = SslStreamCertificateContext.Create(secret.Certificate, additionalCertificates: null, offline: true),
+        CertificateChainPolicy = ChainTrust.Policy(secret.Authorities),
+        RemoteCertificateValidationCallback = (_, server, _, _) =>
+            secret.Error(server) is { } error ? throw new AuthenticationException($"The server is rejected: {error}.") : true,
+    };
 
     /// <summary>Reads the files. It returns the same instance while they are unchanged, or unusable as during a renewal.</summary>
     public ClientCertificates Current()

@@ -28,7 +28,7 @@ internal sealed class GrpcCalls : ICalls
         _failsFast = options.FailsFast;
         _time = time;
         _tokens = new Tokens(options.UserName, options.Password, source, requiresAuthentication: _failsFast, time);
-        _endpoints = new Endpoints(options.Endpoints, new ConnectionSettings(options, Logger), _tokens);
+        _endpoints = new Endpoints(options.Addresses, new ConnectionSettings(options, Logger), _tokens);
         _streams = new GrpcStreams(_endpoints, _tokens, CallTimeout, _failsFast, time);
     }
 

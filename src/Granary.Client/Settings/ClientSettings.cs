@@ -1,5 +1,6 @@
 using System.Data.Common;
 using System.Globalization;
+using Granary.Client.Connections;
 using Microsoft.Extensions.Configuration;
 
 namespace Granary.Client;
@@ -12,7 +13,7 @@ internal static class ClientSettings
 
     private static readonly string[] Names =
     [
-        Endpoints, "UserName", "Password", "TokenFile", "CaFile", "CertificateFile", "KeyFile",
+        Endpoints, "UserName", "Password", "Secret", "SecretFile", "TokenFile", "CaFile", "CertificateFile", "KeyFile",
         "CallTimeout", "ConnectTimeout", "KeepAlivePingDelay", "KeepAlivePingTimeout",
     ];
 
@@ -26,11 +27,32 @@ internal static class ClientSettings
         var settings = Parse((section as IConfigurationSection)?.Value ?? section[ConnectionString] ?? "");
         foreach (var child in section.GetChildren().Where(static child => !child.Key.Equals(ConnectionString, StringComparison.OrdinalIgnoreCase)))
         {
-            // The endpoints may be an array.
-            settings[child.Key] = child.Value ?? string.Join(',', child.GetChildren().Select(static item => item.Value));
+            // The endpoints and the secrets may be an array.
+            var separator = child.Key.Equals("Secret", StringComparison.OrdinalIgnoreCase) ? '\n' : ',';
+            settings[child.Key] = child.Value ?? string.Join(separator, child.GetChildren().Select(static item => item.Value));
         }
 
         Apply(options, settings);
+    }
+
+    /// <summary>Reads the settings <c>Secret</c> and <c>SecretFile</c>. Returns null if neither is set.</summary>
+    /// <exception cref="ArgumentException">The secret cannot be used. The message names the setting, after the prefix.</exception>
+    public static ClusterSecret? SecretOf(string? text, string? file, string prefix)
+    {
+        try
+        {
+            return (text, file) switch
+            {
+                (null, null) => null,
+                (_, null) => ClusterSecret.Parse(text),
+                (null, _) => ClusterSecret.Read(file),
+                _ => throw new ArgumentException($"Set only one of {prefix}Secret and {prefix}SecretFile."),
+            };
+        }
+        catch (FormatException exception)
+        {
+            throw new ArgumentException($"{prefix}{(file is null ? "Secret" : "SecretFile")}: {exception.Message}.");
+        }
     }
 
     private static Dictionary<string, string?> Parse(string connectionString)
@@ -68,6 +90,7 @@ internal static class ClientSettings
         }
 
         (options.UserName, options.Password) = (Text("UserName") ?? options.UserName, Text("Password") ?? options.Password);
+        options.Secret = SecretOf(Text("Secret"), Text("SecretFile"), prefix: "")?.Text ?? options.Secret;
         options.TokenFile = Text("TokenFile") ?? options.TokenFile;
         (options.CallTimeout, options.ConnectTimeout) = (Time("CallTimeout") ?? options.CallTimeout, Time("ConnectTimeout") ?? options.ConnectTimeout);
         options.KeepAlivePingDelay = Time("KeepAlivePingDelay") ?? options.KeepAlivePingDelay;

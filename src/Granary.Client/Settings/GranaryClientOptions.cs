@@ -40,6 +40,12 @@ public sealed class GranaryClientOptions
     /// <summary>The CA certificates that verify the servers' certificates. If empty, the system's trust store is used.</summary>
     public X509Certificate2Collection TrustedAuthorities { get; } = [];
 
+    /// <summary>
+    /// The secret of a cluster that has one, in place of certificates. All endpoints then use mutual TLS, also those with <c>http</c>.
+    /// While the secret is being replaced, it has one on each line, of which the first is presented and all are accepted.
+    /// </summary>
+    public string? Secret { get; set; }
+
     /// <summary>The timeout of a call, including all retries on all endpoints. The default is 10 seconds.</summary>
     public TimeSpan CallTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
@@ -61,6 +67,19 @@ public sealed class GranaryClientOptions
     /// <summary>Creates the logger for failovers, lost leases and other events. <c>AddGranaryClient</c> sets the application's.</summary>
     public ILoggerFactory? LoggerFactory { get; set; }
 
+    /// <summary>The secret of the Orleans application. It does not apply to a store for which the client has certificates.</summary>
+    /// <remarks>It is lazy, because these options take part in deciding where the application's store and its secret are.</remarks>
+    internal Lazy<string?>? ApplicationSecret { get; set; }
+
+    internal bool HasCertificates => ClientCertificate is not null || TrustedAuthorities.Count > 0;
+
+    internal string? EffectiveSecret => Secret ?? (HasCertificates ? null : ApplicationSecret?.Value);
+
+    /// <summary>The endpoints, with the scheme that the connections use.</summary>
+    internal IEnumerable<string> Addresses => EffectiveSecret is null
+        ? Endpoints
+        : Endpoints.Select(static endpoint => new Uri(endpoint)).Select(static url => $"https://{url.Host}:{url.Port}");
+
     /// <summary>The file from which a connection string has added to <see cref="TrustedAuthorities"/>.</summary>
     internal PemFile? CaFile { get; set; }
 
@@ -78,7 +97,7 @@ public sealed class GranaryClientOptions
 
     /// <summary>
     /// Applies a connection string, such as <c>http://localhost:2379</c> or <c>Endpoints=https://a:2379,https://b:2379;UserName=app;Password=secret;CaFile=ca.pem</c>.
-    /// <c>TokenFile</c>, <c>CertificateFile</c>, <c>KeyFile</c> and the timeouts, in seconds, can be set too.
+    /// <c>Secret</c>, <c>SecretFile</c>, <c>TokenFile</c>, <c>CertificateFile</c>, <c>KeyFile</c> and the timeouts, in seconds, can be set too.
     /// </summary>
     /// <exception cref="ArgumentException">The connection string is invalid.</exception>
     public void UseConnectionString(string connectionString)
@@ -111,6 +130,11 @@ public sealed class GranaryClientOptions
         if (((object?[])[UserName, TokenProvider, TokenFile]).Count(static credential => credential is not null) > 1)
         {
             throw new ArgumentException($"Set only one of {nameof(UserName)}, {nameof(TokenProvider)} and {nameof(TokenFile)}.");
+        }
+
+        if (Secret is not null && HasCertificates)
+        {
+            throw new ArgumentException($"{nameof(Secret)} replaces the client's certificate and its CAs: set only one of the two kinds.");
         }
 
         ValidateCallTimeout(CallTimeout);

@@ -48,7 +48,7 @@ internal static class DebugVarsEndpoint
         {
             // The flag's value is the next argument, or follows = or :.
             var end = argument.AsSpan().IndexOfAny('=', ':');
-            var isNamed = (end < 0 ? argument : argument[..end]) is "--postgres" or "-postgres";
+            var isNamed = (end < 0 ? argument : argument[..end]) is "--postgres" or "-postgres" or "--secret" or "-secret";
             json.WriteStringValue(isSecret ? "(hidden)" : isNamed && end > 0 ? argument[..(end + 1)] + "(hidden)" : argument);
             isSecret = isNamed && end < 0;
         }

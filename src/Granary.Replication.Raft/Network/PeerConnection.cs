@@ -46,9 +46,10 @@ internal sealed class PeerConnection : IDuplexPipe, IDisposable
 
     public static async Task<PeerConnection> Connect(string url, Hello own, IPeerSecurity? security, CancellationToken cancellationToken)
     {
-        if (!Uri.TryCreate(url, UriKind.Absolute, out var parsed) || parsed.Scheme != (security is null ? "http" : "https"))
+        var scheme = security is null ? "http" : "https";
+        if (!Uri.TryCreate(url, UriKind.Absolute, out var parsed) || (parsed.Scheme != scheme && security is not { NeedsHttpsUrl: false }))
         {
-            throw new IOException($"the URL does not start with {(security is null ? "http" : "https")}://, as this member's does");
+            throw new IOException($"the URL does not start with {scheme}://, as this member's does");
         }
 
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
@@ -77,7 +78,7 @@ internal sealed class PeerConnection : IDuplexPipe, IDisposable
         await stream.ReadExactlyAsync(preface, cancellationToken);
         if (!preface.AsSpan().SequenceEqual(PrefaceOf(security)))
         {
-            throw new IOException("the other side uses another protocol, or only one side uses TLS");
+            throw new IOException("the other side uses another protocol, or only one side uses TLS or has the secret");
         }
 
         var connection = new PeerConnection(socket, security is null ? stream : await security.Accept(stream, AddressOf(socket), cancellationToken));
@@ -122,7 +123,7 @@ internal sealed class PeerConnection : IDuplexPipe, IDisposable
 
             if (read.IsCompleted)
             {
-                throw new EndOfStreamException(Remote is null ? "the connection was closed before the first response: compare the peer TLS settings" : "the connection was closed");
+                throw new EndOfStreamException(Remote is null ? "the connection was closed before the first response: compare the secrets or the peer TLS settings" : "the connection was closed");
             }
 
             _input.AdvanceTo(read.Buffer.Start, read.Buffer.End);

@@ -5,6 +5,9 @@ namespace Granary.Replication.Engines;
 /// <summary>Performs the TLS handshake of a connection between members. The returned stream owns the given one.</summary>
 public interface IPeerSecurity
 {
+    /// <summary>False if a peer URL with http:// gets TLS too.</summary>
+    bool NeedsHttpsUrl { get; }
+
     Task<Stream> Accept(Stream connection, IPEndPoint remote, CancellationToken cancellationToken);
 
     /// <param name="connection">The connection.</param>

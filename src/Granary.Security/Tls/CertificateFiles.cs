@@ -21,6 +21,11 @@ internal sealed record CertificateFiles(SslStreamCertificateContext Server, X509
     /// <exception cref="SettingsException">A file cannot be used.</exception>
     public static CertificateFiles Read(TlsOptions options)
     {
+        if (options.Secret is { } secret)
+        {
+            return new(ContextOf(secret.IssueForMember(options.Hosts), [], secret.Authorities), secret.Authorities, RevocationList.Empty);
+        }
+
         var authorities = options.TrustedCaFile is { } authoritiesFile ? ReadAll(authoritiesFile, "trusted-ca-file") : null;
         return new CertificateFiles(
             ReadWithChain(options.CertificateFile!, "cert-file", options.KeyFile!, "key-file", authorities), authorities, ReadRevoked(options.ClientCrlFile, "client-crl-file"));

@@ -39,6 +39,8 @@ internal sealed partial class PeerTls : IPeerSecurity
     /// <summary>Whether the members' certificates are self-signed, so that no CA can verify them.</summary>
     public bool IsSelfSigned => _options.AutoTls && _options.TrustedCaFile is null;
 
+    public bool NeedsHttpsUrl => _options.Secret is null;
+
     public bool RequiresClientCertificate => _options.RequiresClientCertificate;
 
     public SslStreamCertificateContext ServerCertificate => Current().Server;
@@ -89,6 +91,7 @@ internal sealed partial class PeerTls : IPeerSecurity
     {
         var attempt = new HandshakeAttempt(remote);
         var error = certificate is null ? "the member sent no certificate"
+            : _options.Secret is { } secret ? secret.Error(certificate)
             : IsSelfSigned ? selfSignedError?.Invoke(certificate)
             : Error(certificate, sent) ?? (_options.AllowedHostnames is not { Count: > 0 } allowed ? nameError(certificate)
                 : ClientCertificates.IsForOneOf(certificate, allowed) ? null
@@ -137,6 +140,12 @@ internal sealed partial class PeerTls : IPeerSecurity
     private Material Read()
     {
         _stamp = Stamp();
+        if (_options.Secret is { } secret)
+        {
+            var own = SslStreamCertificateContext.Create(secret.Certificate, additionalCertificates: null, offline: true);
+            return new Material(own, own, secret.Authorities, RevocationList.Empty);
+        }
+
         var server = CertificateFiles.ReadWithChain(_options.CertificateFile!, "peer-cert-file", _options.KeyFile!, "peer-key-file");
         return new Material(
             server,

@@ -33,6 +33,8 @@ internal sealed class CredentialArguments(string server, string prefix = "")
         HelpName = "FILE",
     };
 
+    private readonly SecretArgument _secret = new(server, prefix);
+
     private readonly Option<string> _authority = new($"--{prefix}cacert")
     {
         Description = $"CA certificates that verify {server}, in PEM. [default: the system's]",
@@ -44,7 +46,7 @@ internal sealed class CredentialArguments(string server, string prefix = "")
 
     public void AddTo(Command command)
     {
-        foreach (var option in (Option[])[_user, _password, _passwordFile, _tokenFile, _authority, _certificate, _key])
+        foreach (var option in (Option[])[_user, _password, _passwordFile, _tokenFile, _secret.Option, _authority, _certificate, _key])
         {
             command.Options.Add(option);
         }
@@ -74,6 +76,7 @@ internal sealed class CredentialArguments(string server, string prefix = "")
         return new(endpoint, user, parsed.GetValue(_authority), parsed.GetValue(_certificate), parsed.GetValue(_key), prefix)
         {
             Password = password,
+            Secret = _secret.Read(parsed),
             TokenProvider = string.IsNullOrEmpty(tokenFile) ? null : TokenProviderOf(tokenFile),
         };
     }

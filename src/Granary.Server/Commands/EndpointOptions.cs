@@ -1,3 +1,5 @@
+using Granary.Settings;
+
 namespace Granary.Server.Commands;
 
 /// <summary>How to reach a running server.</summary>
@@ -17,6 +19,9 @@ internal sealed record EndpointOptions(
 {
     /// <summary>The password, which is only sent with a <see cref="User"/>.</summary>
     public string? Password { get; init; }
+
+    /// <summary>The cluster's secret, which replaces the certificates and implies TLS.</summary>
+    public ClusterSecret? Secret { get; init; }
 
     /// <summary>Returns an identity provider's token, which replaces the user and the password.</summary>
     public Func<CancellationToken, ValueTask<string>>? TokenProvider { get; init; }

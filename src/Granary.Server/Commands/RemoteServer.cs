@@ -25,16 +25,18 @@ internal sealed class RemoteServer : IDisposable
     /// <exception cref="SettingsException">The endpoint or a certificate is invalid.</exception>
     public static RemoteServer Open(EndpointOptions options, TimeSpan? callTimeout = null)
     {
-        var address = options.Endpoint.Contains("://", StringComparison.Ordinal) ? options.Endpoint : "http://" + options.Endpoint;
-        if (!Uri.TryCreate(address, UriKind.Absolute, out var uri) || uri.Scheme is not ("http" or "https"))
+        var uri = UrlOf(options.Endpoint);
+        var address = uri.OriginalString;
+        if (options.Secret is not null && (options.AuthorityFile ?? options.CertificateFile) is not null)
         {
-            throw new SettingsException($"\"{options.Endpoint}\" is not an endpoint: write HOST:PORT, http://HOST:PORT or https://HOST:PORT");
+            throw UsageErrors.Exception($"--{options.Prefix}secret-file replaces --{options.Prefix}cacert and --{options.Prefix}cert");
         }
 
         var client = new GranaryClientOptions
         {
             Endpoints = { address },
             Tls = uri.Scheme == "https" ? Tls(options, address) : null,
+            Secret = options.Secret?.Text,
             TokenProvider = options.TokenProvider,
             FailsFast = true,
             CallTimeout = callTimeout ?? CallTimeout,
@@ -49,6 +51,13 @@ internal sealed class RemoteServer : IDisposable
 
         return new RemoteServer(address, new GrpcCalls(client, TimeProvider.System));
     }
+
+    /// <exception cref="SettingsException">The text is not an endpoint.</exception>
+    public static Uri UrlOf(string endpoint) =>
+        Uri.TryCreate(endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"http://{endpoint}", UriKind.Absolute, out var url)
+        && url.Scheme is "http" or "https"
+            ? url
+            : throw new SettingsException($"\"{endpoint}\" is not an endpoint: write HOST:PORT, http://HOST:PORT or https://HOST:PORT");
 
     public void Dispose() => Calls.Dispose();
 

@@ -18,7 +18,8 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
     private readonly Option<string> _endpoints = new("--endpoints", "--endpoint")
     {
         Description = $"{purpose}, comma-separated, each HOST:PORT or a URL. [default: ETCDCTL_ENDPOINTS, or {DefaultEndpoint}] "
-            + "With ETCDCTL_ENDPOINTS, the credentials default to ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.",
+            + "With ETCDCTL_ENDPOINTS, the credentials default to ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY. "
+            + $"Without certificates, the secret defaults to {SecretArgument.Variables}.",
         HelpName = "ENDPOINT,...",
     };
 
@@ -66,7 +67,7 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
             ? _credentials.Read(parsed, targets[0])
             : _credentials.Read(parsed, targets[0], Etcdctl("USER"), Etcdctl("PASSWORD"));
         var all = targets.Select(target => first with { Endpoint = target });
-        return [.. inherited is null ? all : all.Select(WithEtcdctlCertificates)];
+        return [.. (inherited is null ? all : all.Select(WithEtcdctlCertificates)).Select(WithInheritedSecret)];
     }
 
     /// <summary>Runs a command against the first server that is reachable, and returns its exit code.</summary>
@@ -97,6 +98,9 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
     }
 
     private static string? Etcdctl(string setting) => Environment.GetEnvironmentVariable($"ETCDCTL_{setting}") is { Length: > 0 } value ? value : null;
+
+    private static EndpointOptions WithInheritedSecret(EndpointOptions options) =>
+        options is { Secret: null, AuthorityFile: null, CertificateFile: null } ? options with { Secret = SecretArgument.FromEnvironment() } : options;
 
     private static EndpointOptions WithEtcdctlCertificates(EndpointOptions options)
     {

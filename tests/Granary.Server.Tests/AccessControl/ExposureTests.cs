@@ -6,8 +6,6 @@ namespace Granary.Server.Tests.AccessControl;
 /// <summary>The parts of a server that are reachable from outside its process.</summary>
 public sealed class ExposureTests
 {
-    private const string Listening = "0A";
-
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -16,13 +14,7 @@ public sealed class ExposureTests
     public async Task A_single_server_opens_only_client_ports()
     {
         await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation);
-        var own = Directory.EnumerateFiles($"{server.ProcessDirectory}/fd").Select(Target).Where(target => target is not null).ToHashSet();
-        var ports = ((string[])["tcp", "tcp6"])
-            .SelectMany(table => File.ReadLines($"{server.ProcessDirectory}/net/{table}").Skip(1))
-            .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-            .Where(fields => fields[3] == Listening && own.Contains($"socket:[{fields[9]}]"))
-            .Select(fields => Convert.ToInt32(fields[1].Split(':')[1], 16))
-            .ToList();
+        var ports = ProcessSockets.ListeningPorts(server.ProcessId);
         Assert.Equal([int.Parse(server.Endpoint.Split(':')[1], System.Globalization.CultureInfo.InvariantCulture)], ports);
     }
 
@@ -45,19 +37,6 @@ public sealed class ExposureTests
         {
             const UnixFileMode Owners = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
             Assert.True((File.GetUnixFileMode(file) & ~Owners) == 0, $"others may use {file}");
-        }
-    }
-
-    private static string? Target(string descriptor)
-    {
-        try
-        {
-            return File.ResolveLinkTarget(descriptor, returnFinalTarget: false) is { } target ? Path.GetFileName(target.FullName) : null;
-        }
-        catch (IOException)
-        {
-            // It has been closed.
-            return null;
         }
     }
 }
