@@ -44,6 +44,8 @@ public static class GranarySiloExtensions
         ProviderClient.WithdrawDefault(services);
         services.TryAdd(client);
         services.AddSingleton(provider => new Deployment(provider, services, client));
+        ApplicationSecret.AddTo(services);
+        services.AddSingleton(Deployment.SecretOf);
         ApplicationStore.AddTo(services);
         AddProviders(silo);
         SiloEndpoints.AddTo(services);

@@ -1,4 +1,3 @@
-using System.Net;
 using System.Reflection;
 using Granary.Aspire;
 using Granary.Client;
@@ -41,10 +40,11 @@ internal sealed class Deployment : IDisposable
         if (IsTool && ownsClient)
         {
             // Any setting may lead to real data: a directory, the members, a connection string.
-            Server = Configure(new() { ["engine"] = "memory" }, contentRoot);
+            Server = Configure(new() { ["engine"] = "memory" }, environment);
             return;
         }
 
+        IsNetworkTrusted = SettingsSection.SwitchOf(configuration, Exposure.Setting) is true;
         Remote = ownsClient ? ReadRemote(services.GetRequiredService<IOptions<GranaryClientOptions>>().Value, configuration) : null;
         var isEmbedded = ownsClient && Remote is null;
         IgnoredSettings = [.. isEmbedded ? SettingsSection.ServerVariables(configuration) : SettingsSection.Keys(configuration)];
@@ -56,7 +56,7 @@ internal sealed class Deployment : IDisposable
             ServerDirectories = [.. SettingsSection.ServerDirectories(configuration)];
             IsUnconfigured = flags.Count == 0;
             HasEngineSetting = flags.ContainsKey("engine");
-            Server = Configure(flags, contentRoot);
+            Server = Configure(flags, environment);
         }
 
         IsRehearsal = Rehearsal.IsRequested(configuration, Server);
@@ -85,6 +85,9 @@ internal sealed class Deployment : IDisposable
     /// <summary>Where the application has its store if it used to run as the server, with the server's settings.</summary>
     public string[] ServerDirectories { get; } = [];
 
+    /// <summary>Whether the store may be open to other machines.</summary>
+    public bool IsNetworkTrusted { get; }
+
     public bool IsUnconfigured { get; }
 
     public bool HasEngineSetting { get; }
@@ -102,8 +105,7 @@ internal sealed class Deployment : IDisposable
     public bool IsTestCluster { get; }
 
     /// <summary>Whether no instance on another machine can use the store, and so be a silo of this cluster.</summary>
-    public bool IsOnLoopback => Server is { } server
-        && server.ListenClientUrls.Concat(server.ListenPeerUrls).All(static url => url.EndPoint is null || IsLoopback(url.EndPoint));
+    public bool IsOnLoopback => Server is { } server && !server.ListenClientUrls.Concat(server.ListenPeerUrls).Any(Exposure.IsRemote);
 
     public static OrleansConfigurationException WrongConnection(Exception cause) =>
         new($"ConnectionStrings:{ConnectionName} cannot be used: {cause.Message}", cause);
@@ -115,9 +117,13 @@ internal sealed class Deployment : IDisposable
     public List<string> ReplacedDirectories() =>
         HasOwnStore || Server?.Engine == Engine.Memory ? [] : UsedDirectories.WithStores(_ignoredDirectories);
 
-    public void Dispose() => ClientPort?.Dispose();
+    /// <summary>Returns the secret for the silo's ports and for a store that is elsewhere.</summary>
+    /// <exception cref="OrleansConfigurationException">The secret cannot be used.</exception>
+    public static ApplicationSecret SecretOf(IServiceProvider services) => services.GetRequiredService<Deployment>().Server is { } server
+        ? new ApplicationSecret(ClientSettings.SecretOf(server.Secret?.Text, file: null, prefix: ""))
+        : ApplicationSecret.Read(services);
 
-    private static bool IsLoopback(IPEndPoint endpoint) => IPAddress.IsLoopback(endpoint.Address);
+    public void Dispose() => ClientPort?.Dispose();
 
     // By namespace, because Orleans registers generated classes for each assembly that is merely referenced.
     private static bool IsFrom(string space, IServiceCollection registrations) => registrations.Any(service =>
@@ -151,18 +157,22 @@ internal sealed class Deployment : IDisposable
         return options.Endpoints.Count > 0 ? options : null;
     }
 
-    private ServerOptions Configure(Dictionary<string, string> flags, string contentRoot)
+    private ServerOptions Configure(Dictionary<string, string> flags, IHostEnvironment environment)
     {
         flags.TryAdd("auto-compaction-mode", "adaptive");
         var isInMemory = Has(flags, "engine", "memory");
         if (!isInMemory)
         {
-            ChooseDirectory(flags, new DefaultDirectory(contentRoot));
+            ChooseDirectory(flags, new DefaultDirectory(environment.ContentRootPath));
         }
 
         // The application itself needs no port, so another program on the usual one must not keep it from starting.
         var hasClientUrl = flags.ContainsKey("listen-client-urls") || flags.ContainsKey("advertise-client-urls");
-        if (!hasClientUrl)
+        var hasSecret = flags.ContainsKey("secret") || flags.ContainsKey("secret-file");
+
+        // The default port would let every program of the machine use the store.
+        var hasClientPort = hasClientUrl || hasSecret || IsTest || environment.IsDevelopment();
+        if (!hasClientUrl && hasClientPort)
         {
             ClientPort = IsTest || isInMemory ? null : PortReservation.TryTake(ListenUrl.Default.EndPoint!.Port);
             flags["listen-client-urls"] = ClientPort is null ? AnyPort : ListenUrl.Default.Text;
@@ -177,6 +187,12 @@ internal sealed class Deployment : IDisposable
         try
         {
             var options = SettingsSection.Parse(flags);
+            options = hasClientPort ? options : options with { ListenClientUrls = [], AdvertiseClientUrls = [] };
+            if ((UnusedTls.Refusal(flags, options) ?? (IsNetworkTrusted ? null : Exposure.Refusal(options))) is { } refusal)
+            {
+                throw new OrleansConfigurationException($"Granary cannot start: {SettingsSection.WithKeys(refusal)}");
+            }
+
             return options with
             {
                 CacheGrowthBytes = Math.Clamp(MaxStoreMemoryBytes - options.StoreMemoryBytes, 0, options.CacheGrowthBytes),

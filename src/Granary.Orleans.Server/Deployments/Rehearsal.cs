@@ -12,12 +12,8 @@ internal sealed class Rehearsal(Deployment deployment) : IOutgoingGrainCallFilte
 
     /// <summary>Without the setting, an instance rehearses if it restores a backup and writes none.</summary>
     /// <exception cref="OrleansConfigurationException">The setting has another value than true or false.</exception>
-    public static bool IsRequested(IConfiguration configuration, ServerOptions? server) => configuration[Setting] switch
-    {
-        null or "" => server is { Restore.Url: not null, Backup.Url: null },
-        var text when bool.TryParse(text, out var isRehearsal) => isRehearsal,
-        var text => throw new OrleansConfigurationException($"{Setting} must be true or false, not \"{text}\"."),
-    };
+    public static bool IsRequested(IConfiguration configuration, ServerOptions? server) =>
+        SettingsSection.SwitchOf(configuration, Setting) ?? server is { Restore.Url: not null, Backup.Url: null };
 
     public static void AddTo(IServiceCollection services) =>
         services.AddSingleton<IOutgoingGrainCallFilter, Rehearsal>().ConfigureOptions<Rehearsal>();

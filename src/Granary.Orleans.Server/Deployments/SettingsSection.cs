@@ -15,7 +15,7 @@ internal static partial class SettingsSection
         Flags.Effective.ToDictionary(static flag => Bare(flag.Name), StringComparer.OrdinalIgnoreCase);
 
     // The section's settings that belong to the application, and not to its server.
-    private static readonly string[] OwnSettings = [EmptyStart.Setting, Rehearsal.Setting];
+    private static readonly string[] OwnSettings = [EmptyStart.Setting, Rehearsal.Setting, Exposure.Setting];
 
     /// <summary>Returns the flags that have a value. Relative paths start at the content root.</summary>
     /// <exception cref="OrleansConfigurationException">A setting is unknown, or has no simple value.</exception>
@@ -41,8 +41,10 @@ internal static partial class SettingsSection
         return flags;
     }
 
-    public static IEnumerable<string> Keys(IConfiguration configuration) =>
-        ServerSettingsIn(configuration).Select(static setting => setting.Path);
+    /// <summary>Returns the settings that only a store in this process would use.</summary>
+    public static IEnumerable<string> Keys(IConfiguration configuration) => ServerSettingsIn(configuration)
+        .Select(static setting => setting.Path)
+        .Except([ApplicationSecret.Setting, ApplicationSecret.FileSetting], StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Returns the items of a setting that is an array, or a text with commas.</summary>
     public static string[] ListOf(IConfiguration configuration, string path)
@@ -50,6 +52,14 @@ internal static partial class SettingsSection
         var values = configuration.GetSection(path).AsEnumerable().Select(static item => item.Value);
         return string.Join(',', values).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
     }
+
+    /// <summary>Returns the value of one of the application's own switches; null if it is not set.</summary>
+    /// <exception cref="OrleansConfigurationException">The value is wrong.</exception>
+    public static bool? SwitchOf(IConfiguration configuration, string path) => configuration[path]?.Trim() switch
+    {
+        null or "" => null,
+        var text => FlagValues.AsBool(text) ?? throw new OrleansConfigurationException($"{path} must be true or false, not \"{text}\"."),
+    };
 
     /// <summary>Returns the data directory that the section names, even if the store is elsewhere.</summary>
     public static IEnumerable<string> DataDirectories(IConfiguration configuration, string contentRoot) => ServerSettingsIn(configuration)
@@ -114,7 +124,8 @@ internal static partial class SettingsSection
         var items = setting.GetChildren().Select(item => int.TryParse(item.Key, out _) && item.Value is { } value
             ? value
             : throw new OrleansConfigurationException($"{setting.Path} needs a value or an array of values, not a section."));
-        return setting.Value is { Length: > 0 } own ? own.Trim() : string.Join(flag.IsRepeatable ? Flag.Separator : ',', items);
+        var separator = flag.Name == "secret" ? '\n' : flag.IsRepeatable ? Flag.Separator : ',';
+        return setting.Value is { Length: > 0 } own ? own.Trim() : string.Join(separator, items);
     }
 
     private static string Convert(string value, Flag flag, string contentRoot)

@@ -9,7 +9,7 @@ internal static class TestSettings
 {
     // By the first word of a flag.
     private static readonly string[] Locations =
-        ["engine", "data", "backup", "restore", "initial", "listen", "advertise", "postgres", "peer", "force", "read", "raft", "strict"];
+        ["engine", "data", "backup", "restore", "initial", "listen", "advertise", "postgres", "secret", "force", "read", "raft", "strict"];
 
     /// <summary>Returns the flags of a test's store. It is in memory, unless the test's own code chooses an engine or a cluster.</summary>
     /// <exception cref="OrleansConfigurationException">A setting is wrong.</exception>
@@ -31,7 +31,7 @@ internal static class TestSettings
                 "It would otherwise open the application's data.");
     }
 
-    private static bool IsLocation(string flag) => Locations.Contains(flag.Split('-')[0]);
+    private static bool IsLocation(string flag) => Locations.Contains(flag.Split('-')[0]) || UnusedTls.FlagNames.Contains(flag);
 
     private static IConfigurationRoot SetInCode(IConfiguration configuration)
     {

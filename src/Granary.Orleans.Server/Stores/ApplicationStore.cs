@@ -66,8 +66,13 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
 
         try
         {
+            if (remote.Secret is not null && _services.GetRequiredService<ApplicationSecret>().Text is null)
+            {
+                throw new ArgumentException($"move its secret to {ApplicationSecret.Setting}, which also secures this silo's ports.");
+            }
+
             remote.LoggerFactory ??= _loggers;
-            return new GranaryClient(remote);
+            return UnusedTls.Refusal(remote) is { } refusal ? throw new ArgumentException(refusal) : new GranaryClient(remote);
         }
         catch (ArgumentException exception)
         {
@@ -147,6 +152,10 @@ internal sealed partial class ApplicationStore : IHostedLifecycleService, IAsync
         void ConfigureSilo(ISiloBuilder silo)
         {
             _deployment.ClientPort?.OfferToKestrel(silo.Services);
+            if (!_deployment.IsNetworkTrusted)
+            {
+                Exposure.AddUsersCheck(silo.Services, _deployment.Server!);
+            }
 
             // The other members' applications may need the quorum for as long as this one may take to stop.
             silo.Configure<HostOptions>(host => host.ShutdownTimeout = _shutdownTimeout);

@@ -49,6 +49,7 @@ public static class GranaryHostingExtensions
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
         builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>());
         ForeignSilos.AddTo(builder.Services);
+        ApplicationSecret.AddTo(builder.Services);
         return builder;
     }
 
@@ -58,6 +59,7 @@ public static class GranaryHostingExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
         builder.Services.AddSingleton<IGatewayListProvider, GranaryGatewayList>();
+        ApplicationSecret.AddTo(builder.Services);
         return builder;
     }
 

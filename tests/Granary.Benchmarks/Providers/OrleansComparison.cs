@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Reports;
 using Granary.TestSupport;
@@ -22,6 +23,8 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         await postgres.MakeAdoNetTables(cancellationToken);
         await using var server = await Server.Start(Product.Granary, cancellationToken, LoadedServer.Quota);
         await using var members = await RaftGroup.Start(Product.Granary, 3, cancellationToken);
+        var secret = RandomNumberGenerator.GetHexString(64);
+        await using var closed = await RaftGroup.Start(Product.Granary, 3, cancellationToken, $"--secret={secret}");
         await using var split = await Server.Start(
             Product.Granary, cancellationToken, $"--initial-range-splits={StateKeys}000025,{StateKeys}000050,{StateKeys}000075");
         await using var onRedis = await ComparedSilo.Start("Redis", silo => AddRedis(silo, $"127.0.0.1:{redis.Port}"));
@@ -29,9 +32,11 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         await using var remote = await ComparedSilo.Start("Granary", OrleansProviders.AddGranary, server);
         await using var embedded = await ComparedSilo.Start("embedded Granary", OrleansProviders.AddGranary);
         await using var onMembers = await ComparedSilo.Start("three members", OrleansProviders.AddGranary, members.Servers);
+        await using var onClosed = await ComparedSilo.Start("three members with a secret", AddWithSecret, closed.Servers);
         await using var onRanges = await ComparedSilo.Start("four key ranges", OrleansProviders.AddGranary, split);
         OrleansProviders[] others = [new(onRedis), new(onPostgres) { IsBrief = true }];
-        OrleansProviders[] ours = [new(remote), new(embedded), new(onMembers) { IsBrief = true }, new(onRanges) { IsBrief = true }];
+        OrleansProviders plain = new(onMembers) { IsBrief = true }, secured = new(onClosed) { IsBrief = true };
+        OrleansProviders[] ours = [new(remote), new(embedded), plain, secured, new(onRanges) { IsBrief = true }];
 
         for (var round = 0; round < WarmUpRounds; round++)
         {
@@ -53,6 +58,14 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         foreach (var other in others)
         {
             Array.ForEach(ours, providers => Print(other, providers));
+        }
+
+        Print(plain, secured);
+
+        void AddWithSecret(ISiloBuilder silo)
+        {
+            silo.Configuration["Granary:Secret"] = secret;
+            OrleansProviders.AddGranary(silo);
         }
     }
 
