@@ -32,7 +32,7 @@ internal sealed partial class GranaryConfigurationProvider : ConfigurationProvid
         _logger = source.Client.LoggerFactory?.CreateLogger("Granary.Configuration") ?? NullLogger.Instance;
         _format = source.JsonKey is { } key
             ? new JsonFormat(key, source.IsOptional)
-            : new PrefixFormat(source.Prefix, source.RequiresSeparator, _logger);
+            : new PrefixFormat(source.Prefix, source.RequiresSeparator);
         _client = new GranaryClient(source.Client);
     }
 

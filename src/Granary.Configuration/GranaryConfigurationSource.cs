@@ -6,6 +6,8 @@ namespace Granary.Configuration;
 /// <summary>A configuration source that reads the keys under a prefix, or a JSON document.</summary>
 public sealed class GranaryConfigurationSource : IConfigurationSource
 {
+    private bool? _requiresSeparator;
+
     /// <summary>The endpoints, credentials and timeouts of the source's client.</summary>
     public GranaryClientOptions Client { get; } = new();
 
@@ -16,10 +18,14 @@ public sealed class GranaryConfigurationSource : IConfigurationSource
     public string Prefix { get; set; } = "";
 
     /// <summary>
-    /// Whether the prefix must be followed by a separator, unless it ends with one. Otherwise <c>config/shop</c> also loads the keys under
-    /// <c>config/shop-admin/</c>, and logs a warning.
+    /// Whether the prefix must be followed by <c>/</c> or <c>:</c>, unless it ends with one, so that <c>config/shop</c> does not load the
+    /// keys under <c>config/shop-admin/</c>. By default it must if it ends with a letter or a digit.
     /// </summary>
-    public bool RequiresSeparator { get; set; }
+    public bool RequiresSeparator
+    {
+        get => _requiresSeparator ?? (Prefix is [.., var last] && char.IsLetterOrDigit(last));
+        set => _requiresSeparator = value;
+    }
 
     /// <summary>The key of a JSON document to load instead of the keys under <see cref="Prefix"/>, or null.</summary>
     public string? JsonKey { get; set; }

@@ -1,14 +1,11 @@
 using Granary.Client;
 using Microsoft.Extensions.Configuration;
-using Microsoft.Extensions.Logging;
 
 namespace Granary.Configuration;
 
 /// <summary>One setting for each key under a prefix. If two keys map to the same setting, the last in byte order wins.</summary>
-internal sealed partial class PrefixFormat(string prefix, bool requiresSeparator, ILogger logger) : ISettingsFormat
+internal sealed class PrefixFormat(string prefix, bool requiresSeparator) : ISettingsFormat
 {
-    private bool _hasWarned;
-
     public KeyRange Keys => KeyRange.Prefix(prefix);
 
     public IDictionary<string, string?> Parse(RangeState state)
@@ -23,13 +20,6 @@ internal sealed partial class PrefixFormat(string prefix, bool requiresSeparator
                 continue;
             }
 
-            // A prefix such as "shop_" has a separator of its own.
-            if (isSibling && char.IsLetterOrDigit(prefix[^1]) && !_hasWarned)
-            {
-                _hasWarned = true;
-                LogSibling(logger, prefix, key);
-            }
-
             var name = path.Replace("/", ConfigurationPath.KeyDelimiter, StringComparison.Ordinal).TrimStart(':');
             if (name.Length > 0)
             {
@@ -39,7 +29,4 @@ internal sealed partial class PrefixFormat(string prefix, bool requiresSeparator
 
         return settings;
     }
-
-    [LoggerMessage(2, LogLevel.Warning, "The prefix '{Prefix}' also loads '{Key}'. End it with a slash, or set RequiresSeparator.")]
-    private static partial void LogSibling(ILogger logger, string prefix, Bytes key);
 }

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Configuration;
-using Microsoft.Extensions.Logging;
 
 namespace Granary.Configuration.Tests;
 
@@ -35,23 +34,28 @@ public sealed class FormatTests
     }
 
     [Theory]
-    [InlineData(false, "red", 1)]
-    [InlineData(true, null, 0)]
-    public async Task The_keys_of_a_longer_name_are_reported_or_left_out(bool requiresSeparator, string? loaded, int warnings)
+    [InlineData("shop", null, "Color=blue Size=3")]
+    [InlineData("shop", false, "-admin:Color=red _Name=own Color=blue Size=3")]
+    [InlineData("shop_", null, "Name=own")]
+    [InlineData("shop_", true, "")]
+    public async Task The_keys_of_a_longer_name_are_left_out(string prefix, bool? requiresSeparator, string expected)
     {
         await using var server = await Server.Start(Product.Granary, Cancellation);
         await using var client = new GranaryClient(server.Address);
-        await client.Txn().Then(Op.Put("shop/Color", "blue"), Op.Put("shop-admin/Color", "red")).CommitAsync(Cancellation);
-        var log = new RecordedLog();
-        using var loggers = new LoggerFactory([log]);
+        await client.Txn()
+            .Then(Op.Put("shop/Color", "blue"), Op.Put("shop:Size", "3"), Op.Put("shop-admin/Color", "red"), Op.Put("shop_Name", "own"))
+            .CommitAsync(Cancellation);
         using var configuration = new ConfigurationManager();
-        configuration.AddGranary("shop", source =>
+        configuration.AddGranary(prefix, source =>
         {
             source.Client.Endpoints.Add(server.Address);
-            source.Client.LoggerFactory = loggers;
-            source.RequiresSeparator = requiresSeparator;
+            source.RequiresSeparator = requiresSeparator ?? source.RequiresSeparator;
         });
-        Assert.Equal(("blue", loaded), (configuration["Color"], configuration["-admin:Color"]));
-        Assert.Equal(warnings, log.CountOf("also loads 'shop-admin/Color'"));
+
+        var settings = configuration.AsEnumerable().Where(static pair => pair.Value is not null);
+        Assert.Equivalent(
+            expected.Split(' ', StringSplitOptions.RemoveEmptyEntries),
+            settings.Select(static one => $"{one.Key}={one.Value}"),
+            strict: true);
     }
 }
