@@ -2,8 +2,6 @@ using Granary.Client;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.DataProtection;
 
@@ -23,11 +21,8 @@ public static class GranaryDataProtectionExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
-        builder.Services.AddOptions<KeyManagementOptions>().Configure<IGranaryClient, IServiceProvider>((options, client, services) =>
-        {
-            var logger = services.GetService<ILogger<GranaryXmlRepository>>() ?? NullLogger<GranaryXmlRepository>.Instance;
-            options.XmlRepository = new GranaryXmlRepository(client, prefix, logger);
-        });
+        builder.Services.AddOptions<KeyManagementOptions>()
+            .Configure<IGranaryClient>((options, client) => options.XmlRepository = new GranaryXmlRepository(client, prefix));
         return builder;
     }
 }

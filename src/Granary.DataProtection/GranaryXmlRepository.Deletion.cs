@@ -11,7 +11,7 @@ internal sealed partial class GranaryXmlRepository : IDeletableXmlRepository
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
     {
         ArgumentNullException.ThrowIfNull(chooseElements);
-        var elements = Read().ConvertAll(static pair => new StoredElement(pair));
+        var elements = Read().FindAll(IsOwn).ConvertAll(static pair => new StoredElement(pair));
         chooseElements(elements);
         foreach (var element in elements.Where(static one => one.DeletionOrder is not null).OrderBy(static one => one.DeletionOrder))
         {

@@ -2,7 +2,6 @@ using System.Xml;
 using System.Xml.Linq;
 using Granary.Client;
 using Microsoft.AspNetCore.DataProtection.Repositories;
-using Microsoft.Extensions.Logging;
 
 namespace Granary.DataProtection;
 
@@ -14,9 +13,14 @@ namespace Granary.DataProtection;
 /// Reading and storing throw <see cref="GranaryException"/> if no server responds or the request is rejected. Data protection logs the
 /// error and retries.
 /// </remarks>
-internal sealed partial class GranaryXmlRepository(IGranaryClient client, string prefix, ILogger logger) : IXmlRepository
+internal sealed partial class GranaryXmlRepository(IGranaryClient client, string prefix) : IXmlRepository
 {
-    public IReadOnlyCollection<XElement> GetAllElements() => [.. Read().Select(Parse)];
+    public IReadOnlyCollection<XElement> GetAllElements()
+    {
+        var isOwn = Read().ToLookup(IsOwn);
+        List<XElement> own = [.. isOwn[true].Select(Parse)];
+        return [.. own, .. NestedRings.Inherited([.. isOwn[false].Select(ParseNested).OfType<XElement>()], own)];
+    }
 
     public void StoreElement(XElement element, string friendlyName)
     {
@@ -24,7 +28,7 @@ internal sealed partial class GranaryXmlRepository(IGranaryClient client, string
 
         // The friendly name is optional. If there is one, it becomes part of the key.
         var name = string.IsNullOrEmpty(friendlyName) ? Guid.NewGuid().ToString() : friendlyName;
-        var text = element.ToString(SaveOptions.DisableFormatting);
+        var text = NestedRings.Mark(element, () => Read().Where(IsOwn).Select(Parse)).ToString(SaveOptions.DisableFormatting);
         Blocking.Run(() => client.PutAsync(prefix + name, text));
     }
 
@@ -36,13 +40,23 @@ internal sealed partial class GranaryXmlRepository(IGranaryClient client, string
             pairs.Add(pair);
         }
 
-        if (pairs.Find(pair => pair.Key.ToString().AsSpan(prefix.Length).Contains('/')) is { } nested)
-        {
-            LogNestedRing(logger, prefix, nested.Key);
-        }
-
         return pairs;
     });
+
+    private bool IsOwn(KeyValue stored) => !NestedRings.IsNested(stored.Key.ToString()[prefix.Length..]);
+
+    // Another application's mistake must not stop this one.
+    private static XElement? ParseNested(KeyValue stored)
+    {
+        try
+        {
+            return Parse(stored);
+        }
+        catch (XmlException)
+        {
+            return null;
+        }
+    }
 
     // Skipping an invalid element could hide a revocation.
     private static XElement Parse(KeyValue stored)
@@ -56,11 +70,4 @@ internal sealed partial class GranaryXmlRepository(IGranaryClient client, string
             throw new XmlException($"The key ring's element '{stored.Key}' is not XML; correct or move it. {exception.Message}", exception);
         }
     }
-
-    [LoggerMessage(
-        1,
-        LogLevel.Warning,
-        "The key ring under '{Prefix}' includes '{Key}', which seems to belong to another application, so both can use the same master " +
-        "keys. Pass each application's own prefix to PersistKeysToGranary, and copy the keys that it has used there.")]
-    private static partial void LogNestedRing(ILogger logger, string prefix, Bytes key);
 }

@@ -93,7 +93,7 @@ public sealed class KeyTests(BothServers servers) : IDisposable
     }
 
     [Fact]
-    public async Task A_key_file_with_a_byte_order_mark_is_read_and_a_nested_ring_is_reported()
+    public async Task A_key_file_with_a_byte_order_mark_is_read()
     {
         var server = servers.Of(Product.Granary);
         await using var first = Process(server, $"{_prefix}shop/");
@@ -102,12 +102,74 @@ public sealed class KeyTests(BothServers servers) : IDisposable
         var key = await client.EnumerateAsync(KeyRange.Prefix(_prefix), cancellationToken: Cancellation).SingleAsync(Cancellation);
         var file = $"\uFEFF<?xml version=\"1.0\" encoding=\"utf-8\"?>\r\n{key.Value}";
         await client.PutAsync(key.Key, file, cancellationToken: Cancellation);
-        Assert.Equal(0, _log.CountOf("another application"));
+
+        await using var second = Process(server, $"{_prefix}shop/");
+        Assert.Equal([1, 2, 3], Protector(second).Unprotect(cookie));
+    }
+
+    [Theory]
+    [InlineData("", "shop/")]
+    [InlineData("", "shop")]
+    [InlineData("shop", "shop-admin")]
+    public async Task An_enclosing_ring_has_its_own_key_and_still_reads_what_an_older_nested_key_protects(string outer, string inner)
+    {
+        var server = servers.Of(Product.Granary);
+        await using var nested = Process(server, _prefix + inner);
+        var oldCookie = Protector(nested).Protect([1]);
+
+        await using var enclosing = Process(server, _prefix + outer);
+        var newCookie = Protector(enclosing).Protect([2]);
+        Assert.Throws<CryptographicException>(() => Protector(nested).Unprotect(newCookie));
+
+        // Neither a later key of the other application nor its own rotation changes what the ring reads.
+        var laterKey = Keys(nested).CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(90));
+        Keys(enclosing).CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(90));
+        await using var restarted = Process(server, _prefix + outer);
+        Assert.Equal([1], Protector(restarted).Unprotect(oldCookie));
+        Assert.Equal([2], Protector(restarted).Unprotect(newCookie));
+        Assert.DoesNotContain(Keys(restarted).GetAllKeys(), key => key.KeyId == laterKey.KeyId);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_revocation_in_a_nested_ring_applies_only_to_its_keys(bool revokesAll)
+    {
+        var server = servers.Of(Product.Granary);
+        await using var nested = Process(server, $"{_prefix}shop/");
+        await using var enclosing = Process(server, _prefix);
+        var (oldCookie, newCookie) = (Protector(nested).Protect([1]), Protector(enclosing).Protect([2]));
+        if (revokesAll)
+        {
+            Keys(nested).RevokeAllKeys(DateTimeOffset.UtcNow);
+        }
+        else
+        {
+            Keys(nested).RevokeKey(Keys(nested).GetAllKeys().Single().KeyId);
+        }
+
+        await using var restarted = Process(server, _prefix);
+        Assert.Throws<CryptographicException>(() => Protector(restarted).Unprotect(oldCookie));
+        Assert.Equal([2], Protector(restarted).Unprotect(newCookie));
+    }
+
+    [Fact]
+    public async Task An_enclosing_ring_neither_deletes_nor_depends_on_the_elements_of_a_nested_one()
+    {
+        var server = servers.Of(Product.Granary);
+        await using var nested = Process(server, $"{_prefix}shop/");
+        var cookie = Protector(nested).Protect([1]);
+        await nested.GetRequiredService<IGranaryClient>().PutAsync($"{_prefix}blog/note", "not XML", cancellationToken: Cancellation);
 
         await using var enclosing = Process(server, _prefix);
-        Assert.Equal([1, 2, 3], Protector(enclosing).Unprotect(cookie));
-        Assert.NotEqual(0, _log.CountOf("another application"));
+        Protector(enclosing).Protect([2]);
+        Assert.True(((XmlKeyManager)Keys(enclosing)).DeleteKeys(static _ => true));
+
+        await using var restarted = Process(server, $"{_prefix}shop/");
+        Assert.Equal([1], Protector(restarted).Unprotect(cookie));
     }
+
+    private static IKeyManager Keys(ServiceProvider process) => process.GetRequiredService<IKeyManager>();
 
     private ServiceProvider Process(Server server, string prefix)
     {
