@@ -22,7 +22,7 @@ internal sealed class DirectoryTarget(string root, MountCheck mount) : IBackupTa
         {
             cancellationToken.ThrowIfCancellationRequested();
             var name = Path.GetRelativePath(root, file.FullName).Replace(Path.DirectorySeparatorChar, '/');
-            if (string.CompareOrdinal(name, after) > 0 && file.Exists)
+            if (string.CompareOrdinal(name, after) > 0 && file is { Exists: true, Name: not GitIgnore.FileName })
             {
                 yield return (name, file.Length);
             }
@@ -54,6 +54,9 @@ internal sealed class DirectoryTarget(string root, MountCheck mount) : IBackupTa
         mount.ThrowIfGone();
         CreateDirectory(directory);
         CheckSpace(directory, expectedBytes);
+
+        // Not in the root, which may have the user's files too.
+        GitIgnore.AddTo(ClusterFolderOf(name));
         var unfinished = Path.Combine(directory, $"{Guid.NewGuid():N}{UnfinishedSuffix}");
         try
         {

@@ -37,7 +37,7 @@ internal sealed class DataDirectory
     private static readonly string[] OwnPatterns =
     [
         LogName, RaftName, RaftName + ".*", StoreName, MigrationName, SharedLogMark, CertificatesName, DirectoryLock.FileName, UnfinishedMark, ProbeName, SnapshotExport.TemporaryFiles,
-        NamedStoresName, RestoreName,
+        NamedStoresName, RestoreName, GitIgnore.FileName,
         "lost+found", ".nfs*", "core", "core.*",
     ];
 
@@ -148,7 +148,10 @@ internal sealed class DataDirectory
                 "copy the directory, and start without that flag");
         }
 
-        return new DataDirectory(Create(existing.Path, OwnPatterns).Path) { NeedsMigration = needsMigration };
+        // Earlier releases take a .gitignore for a foreign file, so a directory that may go back to one gets it only in a repository.
+        var isHiddenFromGit = options is { HoldsUpgrade: false, Named: null }
+            && (!Directory.Exists(existing.Path) || GitIgnore.IsInRepository(existing.Path));
+        return new DataDirectory(Create(existing.Path, OwnPatterns, isHiddenFromGit).Path) { NeedsMigration = needsMigration };
     }
 
     /// <summary>A directory that is only read.</summary>
@@ -165,7 +168,7 @@ internal sealed class DataDirectory
     /// </exception>
     public static DataDirectory BeginUnfinished(string path)
     {
-        var directory = Create(System.IO.Path.GetFullPath(path), [.. OwnPatterns, DownloadName]);
+        var directory = Create(System.IO.Path.GetFullPath(path), [.. OwnPatterns, DownloadName], isHiddenFromGit: true);
         PrivateFiles.WriteAllText(System.IO.Path.Combine(directory.Path, UnfinishedMark), "");
         DurableFiles.FlushDirectory(directory.Path);
         return directory;
@@ -198,7 +201,7 @@ internal sealed class DataDirectory
         }
     }
 
-    private static DataDirectory Create(string path, string[] ownPatterns)
+    private static DataDirectory Create(string path, string[] ownPatterns, bool isHiddenFromGit)
     {
         // RocksDB opens files such as migration/new/OPTIONS-000007.dbtmp in it.
         const int MaxInnerLength = 59;
@@ -227,6 +230,10 @@ internal sealed class DataDirectory
             var probe = System.IO.Path.Combine(path, ProbeName);
             File.WriteAllBytes(probe, []);
             File.Delete(probe);
+            if (isHiddenFromGit)
+            {
+                GitIgnore.AddTo(path);
+            }
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {

@@ -39,7 +39,7 @@ internal sealed class DefaultDirectory(string contentRoot)
     }
 
     /// <summary>The folder is in the project.</summary>
-    public void HideFromGit() => File.WriteAllText(Of(".gitignore"), "*\n");
+    public void HideFromGit() => GitIgnore.AddTo(Path);
 
     private string Of(string name) => System.IO.Path.Combine(Path, name);
 
