@@ -11,18 +11,32 @@ public sealed class EncryptionTests : BackupTest
     private static readonly string MixedKey = Path.Combine(Mixed, "test-key.txt");
 
     [Fact]
-    public async Task Unencrypted_objects_are_named_and_can_be_refused()
+    public async Task With_a_key_unencrypted_objects_are_refused_unless_they_are_accepted_explicitly()
     {
         const string Plain = "changes/00000000000000000012_7_r3-7";
-        foreach (var run in (Tool[])[await OnMixed("verify"), await OnMixed("restore", "--data-dir", PathOf("warned"))])
+        const string Accept = "--require-encryption=false";
+        MustFail(await OnMixed("verify"), Plain, "is not encrypted", Accept);
+        MustFail(await OnMixed("changes"), "is not encrypted", Accept);
+        MustFail(await OnMixed("restore", "--data-dir", PathOf("refused")), "is not encrypted", Accept, "--to-revision 3");
+        Assert.False(Directory.Exists(PathOf("refused")));
+
+        foreach (var run in (Tool[])[await OnMixed("verify", Accept), await OnMixed("restore", Accept, "--data-dir", PathOf("warned"))])
         {
             MustSucceed(run);
             Assert.Matches($"(?s)warning: .*NOT ENCRYPTED.*{Plain}", run.Error);
         }
+    }
 
-        MustFail(await OnMixed("verify", "--require-encryption"), Plain, "is not encrypted");
-        MustFail(await OnMixed("restore", "--require-encryption", "--data-dir", PathOf("refused")), "is not encrypted", "--to-revision 3");
-        Assert.False(Directory.Exists(PathOf("refused")));
+    [Fact]
+    public async Task A_server_with_a_key_does_not_start_from_unencrypted_objects()
+    {
+        await using var server = Server.NotStarted(
+            Product.Granary, [.. BackupFlags, $"--restore-url={Mixed}", "--restore-to=7", $"--backup-key-file={MixedKey}"]);
+
+        var (exitCode, said) = await server.StartExpectingRefusal(Cancellation);
+
+        Assert.Equal(1, exitCode);
+        Assert.Matches("is not encrypted.*granary backup restore` with --require-encryption=false", said);
     }
 
     [Fact]
@@ -67,7 +81,7 @@ public sealed class EncryptionTests : BackupTest
         }
 
         string[] keys = ["--key-file", PathOf("a"), "--key-file", PathOf("b")];
-        var exact = Assert.Single(await Verified(keys)).GetProperty("encryption");
+        var exact = Assert.Single(await Verified([.. keys, "--require-encryption=false"])).GetProperty("encryption");
         Assert.Equal([null, PathOf("a"), PathOf("b")], exact.EnumerateArray().Select(static one => one.GetProperty("keyFile").GetString()));
         var listed = JsonElement.Parse((await Backup("list", ["--json", .. keys])).Output).GetProperty("histories")[0];
         Assert.Equal(exact.ToString(), listed.GetProperty("encryption").ToString());

@@ -231,7 +231,11 @@ public sealed class RestoreTests : BackupTest
     {
         var fixture = Path.GetRelativePath(".", Path.Combine(Repository.Root, "tests/Granary.Backup.Tests/Format1"));
         var run = await Tool.Granary(
-            Cancellation, "backup", "restore", fixture, "--key-file", Path.Combine(fixture, "test-key.txt"), "--data-dir", PathOf("data"));
+            Cancellation,
+            [
+                "backup", "restore", fixture, "--key-file", Path.Combine(fixture, "test-key.txt"), "--require-encryption=false",
+                "--data-dir", PathOf("data"),
+            ]);
         MustSucceed(run);
         using var replica = new Replica(new RocksStore(new RocksStoreOptions { Directory = PathOf("data/store") }));
         using var view = replica.View();

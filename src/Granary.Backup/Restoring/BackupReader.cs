@@ -25,7 +25,7 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
     private readonly ConcurrentDictionary<BackupObject, ulong?> _keyIds = new();
 
     /// <summary>Whether an unencrypted object counts as damaged. Only encryption proves that a holder of the key wrote it.</summary>
-    public bool RequiresEncryption { get; init; }
+    public bool RequiresEncryption { get; init; } = keys.Count > 0;
 
     public IReadOnlyList<BackupKey> Keys => keys;
 
@@ -42,7 +42,7 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
         if (AcceptedUnencrypted() is { Count: > 0 } objects)
         {
             yield return "these objects are NOT ENCRYPTED, so anyone with write access to the location could have written them, "
-                + "including their users and roles. --require-encryption refuses them:"
+                + "including their users and roles:"
                 + string.Concat(objects.Take(NamedObjects).Select(static one => $"\n  {one.Name}"))
                 + (objects.Count > NamedObjects ? $"\n  ... {objects.Count} in all; `granary backup verify --json` names them" : "");
         }
@@ -211,7 +211,8 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
         _keyIds[one] = keyId;
         if (RequiresEncryption && keyId == BackupKey.NoKeyId)
         {
-            throw new BackupDamagedException(one, "is not encrypted, so --require-encryption refuses it");
+            throw new BackupDamagedException(
+                one, "is not encrypted, so anyone could have written it. If the server had no key then, add --require-encryption=false");
         }
     }
 

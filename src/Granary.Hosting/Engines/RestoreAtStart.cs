@@ -61,6 +61,7 @@ internal sealed partial class RestoreAtStart(ServerContext server, PeerNetwork n
     // The messages of the backup name the options of its commands.
     private static string WithServerFlags(string message) => message
         .Replace("pass --to-revision", "set --restore-to to", StringComparison.Ordinal)
+        .Replace("add --require-encryption", "use `granary backup restore` with --require-encryption", StringComparison.Ordinal)
         .Replace("--key-file", "--backup-key-file", StringComparison.Ordinal);
 
     private static void DeleteFolder(string path)

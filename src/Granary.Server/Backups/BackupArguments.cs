@@ -24,7 +24,7 @@ internal sealed class BackupArguments
 
     private readonly Option<bool> _requireEncryption = new("--require-encryption")
     {
-        Description = "Refuse objects that are not encrypted, instead of warning about them. Requires --key-file.",
+        Description = "Refuse objects that are not encrypted (default: true with --key-file). With false, they are accepted.",
     };
 
     private readonly Option<string> _history = new("--history")
@@ -55,6 +55,10 @@ internal sealed class BackupArguments
     /// <summary>The key files, in the order of the reader's keys.</summary>
     public string[] KeyFiles(ParseResult parsed) => parsed.GetValue(_keyFiles) ?? [];
 
+    /// <summary>The value of --require-encryption; null if it is absent.</summary>
+    public bool? RequiresEncryption(ParseResult parsed) =>
+        parsed.GetResult(_requireEncryption) is { Implicit: false } ? parsed.GetValue(_requireEncryption) : null;
+
     /// <exception cref="SettingsException">The URL or a key file cannot be used.</exception>
     public BackupReader Open(ParseResult parsed, string? url = null)
     {
@@ -67,7 +71,7 @@ internal sealed class BackupArguments
         {
             return new BackupReader(BackupUrl.Parse(url ?? Url(parsed)), [.. KeyFiles(parsed).Select(BackupSettings.ReadKey)])
             {
-                RequiresEncryption = parsed.GetValue(_requireEncryption),
+                RequiresEncryption = RequiresEncryption(parsed) ?? KeyFiles(parsed).Length > 0,
             };
         }
         catch (FormatException exception)

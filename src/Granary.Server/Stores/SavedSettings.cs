@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Backup;
 using Granary.Backup.Format;
 using Granary.Backup.Targets;
 using Granary.Client;
@@ -31,6 +32,17 @@ internal static class SavedSettings
         }
 
         return new();
+    }
+
+    /// <summary>Refuses the CAs of an encrypted backup: its settings are in the clear, and a CA can issue root's certificate.</summary>
+    /// <exception cref="BackupException">The new store would trust the saved CAs.</exception>
+    public static void RefuseAuthorities(StoreSettings saved, StoreSettings given)
+    {
+        if (given.Trust is null && saved.Trust is { Certificates.Count: > 0 })
+        {
+            throw new BackupException(
+                "the store's CAs in the backup are not encrypted, so anyone could have written them: pass them with --trusted-ca-file");
+        }
     }
 
     /// <summary>Returns a request that has passed a dry run. It has the saved port and replicas where the cluster accepts them.</summary>

@@ -96,7 +96,12 @@ internal sealed class StoreOrigin
         var target = _point.Read(parsed);
         using var reader = _backup.Open(parsed, url);
         var history = _backup.Select(parsed, reader, running: null, cancellationToken);
-        var saved = SavedSettings.Read(url, history.ClusterId, reader.RequiresEncryption, cancellationToken);
+        var saved = SavedSettings.Read(url, history.ClusterId, _backup.RequiresEncryption(parsed) is true, cancellationToken);
+        if (reader.RequiresEncryption)
+        {
+            SavedSettings.RefuseAuthorities(saved, request.Settings);
+        }
+
         var completed = await SavedSettings.Complete(request, saved, session, cancellationToken);
 
         using var copy = new RestoredCopy(Path.GetTempPath());

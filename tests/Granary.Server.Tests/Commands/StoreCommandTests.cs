@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Client;
 using Granary.Protos.Admin;
 using Granary.TestSupport;
@@ -180,6 +181,34 @@ public sealed class StoreCommandTests : StoreCommandTest
                 .Contains($"\"newest\":{{\"revision\":{revision},", StringComparison.Ordinal),
             Generous,
             Cancellation);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task An_encrypted_backup_supplies_its_settings_but_no_CA()
+    {
+        Cluster.Prepare(Cluster.Group.Prepare(1)[0]);
+        var (backup, key) = (Path.Combine(First.Home, "backup"), Path.Combine(First.Home, "key"));
+        var ofStore = Path.Combine(backup, "stores", "a");
+        await File.WriteAllTextAsync(key, new string('k', 64), Cancellation);
+        First.Flags.Add($"--backup-url={backup}");
+        First.Flags.Add($"--backup-key-file={key}");
+        await First.StartAgain(Cancellation);
+        Expect(0, "is ready", await Create("a", "--quota-backend-bytes=50MB", "--replicas=1"));
+        var settings = Path.Combine(ofStore, $"{(await StatusOf("a")).Id:x16}", "settings");
+        await Eventually.Holds(
+            "the backup has a base and the settings",
+            async () => File.Exists(settings)
+                && (await Tool.Granary(Cancellation, "backup", "verify", ofStore, "--key-file", key)).ExitCode == 0,
+            Generous,
+            Cancellation);
+        Expect(0, "deleted", await Store("delete a --purge --yes"));
+        Expect(0, "50 MB", await Create("b", "--from", ofStore, "--key-file", key));
+
+        var planted = new StoreSettings { Trust = new() { Certificates = { ByteString.CopyFromUtf8("another CA") } } };
+        await File.WriteAllBytesAsync(settings, planted.ToByteArray(), Cancellation);
+        Expect(1, "pass them with --trusted-ca-file", await Create("c", "--from", ofStore, "--key-file", key));
+        Expect(0, "ignores them", await Create("c", "--from", ofStore, "--key-file", key, "--require-encryption"));
     }
 
     [Fact]
