@@ -329,7 +329,9 @@ internal static class Flags
                 (o, v) => o with { EnableGrpcReflection = FlagValues.Bool(v) }, IsOwn: true),
             new("cors", "ORIGIN,...", "Origins that may call the API from a browser, or * for all, which is etcd's default (default: only the server's own origin).",
                 (o, v) => o with { CorsOrigins = FlagValues.List(v) }),
-            new("host-whitelist", "HOST,...", "Host headers that are accepted on HTTP without TLS, or * for all (default: *).",
+            new("host-whitelist", "HOST,...",
+                "Host headers that are accepted on HTTP without TLS, or * for all " +
+                "(default: all, but /kv, the console and browsers get only IP addresses, localhost and the advertised names).",
                 (o, v) => o with { HostWhitelist = FlagValues.List(v) }),
         ]),
         new("Logging and metrics",

@@ -83,8 +83,8 @@ internal sealed record ServerOptions
     /// <summary>The origins that may call from a browser, or * for all; null for only the server's own.</summary>
     public IReadOnlyList<string>? CorsOrigins { get; init; }
 
-    /// <summary>The host names that are accepted on HTTP without TLS, or * for any.</summary>
-    public IReadOnlyList<string> HostWhitelist { get; init; } = ["*"];
+    /// <summary>The host names that are accepted on HTTP without TLS, or * for any; empty for the default rule.</summary>
+    public IReadOnlyList<string> HostWhitelist { get; init; } = [];
 
     /// <summary>Whether the client port is an application's default, which serves no other host names than loopback ones.</summary>
     public bool HasPrivateClientUrl { get; init; }

@@ -1,4 +1,3 @@
-using System.Net;
 using Granary.Gateway;
 using Granary.Gateway.PlainKeys;
 using Granary.Hosting.Listening;
@@ -10,23 +9,21 @@ using Grpc.Core;
 
 namespace Granary.Hosting.Http;
 
-/// <summary>
-/// Access control for HTTP. Pages of other origins must be allowed by --cors, and host names by --host-whitelist, which protects against DNS rebinding.
-/// </summary>
+/// <summary>Access control for HTTP: pages of other origins must be allowed by --cors, and hosts by <see cref="HostNames"/>.</summary>
 /// <param name="options">The access settings.</param>
 /// <param name="isAuthOn">Whether authentication is enabled.</param>
 internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
 {
-    private const string Any = "*";
+    /// <summary>The browser's statement of how the requesting page relates to this server. A page cannot change it.</summary>
+    public const string Site = "Sec-Fetch-Site";
 
-    // The browser's statement of how the requesting page relates to this server. A page cannot change it.
-    private const string Site = "Sec-Fetch-Site";
+    private const string Any = "*";
 
     private readonly HashSet<string> _named = [.. options.CorsOrigins ?? []];
 
     // All origins by default, as in etcd, so that a page can read the endpoints that remain open to it, and the errors of the others.
     private readonly HashSet<string> _readers = [.. options.CorsOrigins ?? [Any]];
-    private readonly HashSet<string> _hosts = new(options.HostWhitelist, StringComparer.OrdinalIgnoreCase);
+    private readonly HostNames _hosts = new(options);
 
     /// <summary>Whether a browser sent the request for a page of another origin that --cors does not allow. Never true for other clients.</summary>
     public bool IsCrossOrigin(HttpRequest request)
@@ -40,23 +37,21 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
             "same-origin" or "none" => false,
             _ => true,
         };
-        return isForeign && !_named.Contains(Any) && !_named.Contains(origin);
+        return isForeign && !IsNamed(origin);
     }
 
     /// <summary>Sets the CORS headers. True if the request has been handled: it was rejected, or it was a preflight request.</summary>
     public async ValueTask<bool> Serves(HttpContext context)
     {
-        // Request.Host would decode Punycode, and throw if that is malformed.
-        var host = new HostString(context.Request.Headers.Host.ToString()).Host;
+        var origin = context.Request.Headers.Origin.ToString();
         var listener = context.Features.Get<ListenerFeature>();
 
         // Listeners for HTTP or for metrics alone have been configured.
         var isPrivate = options.HasPrivateClientUrl && listener?.Purpose.HasFlag(ListenerPurpose.Grpc) is true;
-        if (listener is not { IsSecure: true } && !(isPrivate ? IsLoopback(host) : IsListed(host)))
+        var isOriginAllowed = origin.Length > 0 && IsNamed(origin);
+        if (listener is not { IsSecure: true } && _hosts.Refusal(context.Request, isPrivate, isOriginAllowed) is { } refusal)
         {
-            var remedy = isPrivate ? "Use localhost, or set Granary:HostWhitelist." : "Add it to --host-whitelist, or use TLS.";
-            context.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
-            await PlainText.Write(context, $"The host name \"{host}\" is not allowed. {remedy}\n");
+            await PlainText.Write(context, StatusCodes.Status421MisdirectedRequest, refusal + "\n");
             return true;
         }
 
@@ -71,7 +66,6 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
             return true;
         }
 
-        var origin = context.Request.Headers.Origin.ToString();
         var allowed = _readers.Contains(Any) ? Any : origin.Length > 0 && _readers.Contains(origin) ? origin : null;
         if (allowed is not null && !(isPrivate && options.CorsOrigins is null))
         {
@@ -103,26 +97,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
         return false;
     }
 
-    private bool IsListed(string host) =>
-        _hosts.Count == 0 || _hosts.Contains(Any) || _hosts.Contains(host) || _hosts.Contains(Decoded(host));
-
-    // Browsers resolve the names under localhost themselves, and always send a host.
-    private static bool IsLoopback(string host) => IPAddress.TryParse(host, out var address)
-        ? IPAddress.IsLoopback(address)
-        : host.Length == 0 || $".{host}".EndsWith(".localhost", StringComparison.OrdinalIgnoreCase);
-
-    // The whitelist may name an international host in Unicode.
-    private static string Decoded(string host)
-    {
-        try
-        {
-            return HostString.FromUriComponent(host).Host;
-        }
-        catch (ArgumentException)
-        {
-            return host;
-        }
-    }
+    private bool IsNamed(string origin) => _named.Contains(Any) || _named.Contains(origin);
 
     private static bool IsApi(string path) => GatewayRoutes.Owns(path) || PlainKeysEndpoint.Owns(path);
 

@@ -33,7 +33,8 @@ public sealed class ForeignPageTests : WebTest
         }
 
         Assert.Equal(HttpStatusCode.MisdirectedRequest, (await Get($"{url}/version", "notlocalhost")).StatusCode);
-        Assert.Equal(HttpStatusCode.OK, (await Get($"{metrics}/metrics", "shop.test")).StatusCode);
+        using var scrape = new HttpRequestMessage(HttpMethod.Get, $"{metrics}/metrics") { Headers = { Host = "shop.test" } };
+        Assert.Equal(HttpStatusCode.OK, (await Http.SendAsync(scrape, Cancellation)).StatusCode);
 
         // Without TLS, a browser has only HTTP/1.1. This is a put of the key "k".
         using var put = new HttpRequestMessage(HttpMethod.Post, $"{url}/etcdserverpb.KV/Put") { Headers = { Host = "page.test" } };
@@ -48,7 +49,8 @@ public sealed class ForeignPageTests : WebTest
         await Start("Granary:Engine=memory");
 
         Assert.Equal(HttpStatusCode.OK, (await Get($"{url}/version", "shop.test")).StatusCode);
-        Assert.Equal(HttpStatusCode.OK, (await Get($"{StoreUrl}/version", "shop.test")).StatusCode);
+        Assert.Equal(HttpStatusCode.OK, (await Get($"{StoreUrl}/version", "10.1.2.3")).StatusCode);
+        Assert.Equal(HttpStatusCode.MisdirectedRequest, (await Get($"{StoreUrl}/version", "shop.test")).StatusCode);
     }
 
     [Theory]
