@@ -40,7 +40,7 @@ internal sealed class WatchHub
     public IEnumerable<KeyRange> Watched => _streams.Values.SelectMany(static stream => stream.Watchers.Values).Select(static watcher => watcher.Keys);
 
     /// <summary>Creates a watcher. It starts after <paramref name="storeRevision"/> unless the request specifies a revision.</summary>
-    public void Create(long number, WatchSendBuffer sendBuffer, WatchCreateRequest request, long storeRevision)
+    public void Create(long number, WatchSendBuffer sendBuffer, WatchCreateRequest request, long storeRevision, WatchGrant? grant = null)
     {
         var stream = Stream(number, sendBuffer);
         var keys = KeysOf(request);
@@ -72,7 +72,7 @@ internal sealed class WatchHub
         _metrics.Watchers.Add(1);
         stream.Reply(new WatchResponse { WatchId = id, Created = true }, storeRevision);
         var next = request.StartRevision == 0 ? storeRevision + 1 : request.StartRevision;
-        var watcher = new Watcher(stream, id, keys, request, next);
+        var watcher = new Watcher(stream, id, keys, request, next) { Grant = grant };
         stream.Watchers.Add(watcher.Id, watcher);
         FanOut.Schedule(watcher);
     }
@@ -89,6 +89,15 @@ internal sealed class WatchHub
         if (_streams.TryGetValue(number, out var stream) && stream.Watchers.TryGetValue(id, out var watcher))
         {
             FanOut.Remove(watcher, new WatchResponse { WatchId = id, Canceled = true }, storeRevision);
+        }
+    }
+
+    /// <summary>Cancels the watchers that have lost their permission, including those that have no events.</summary>
+    public void CancelDenied()
+    {
+        foreach (var watcher in _streams.Values.SelectMany(static stream => stream.Watchers.Values).ToList())
+        {
+            FanOut.CancelIfDenied(watcher);
         }
     }
 

@@ -51,6 +51,9 @@ internal sealed partial class WatchHubGrain(
     private StreamSubscriptionHandle<Commit>? _subscription;
     private int _checksWithoutLeader;
 
+    // The users and roles against which all watchers were last checked.
+    private AuthState? _checkedAuth;
+
     public Lock Gate => _hub.FanOut.Gate;
 
     public override async Task OnActivateAsync(CancellationToken cancellationToken)
@@ -90,7 +93,7 @@ internal sealed partial class WatchHubGrain(
 
         if (streams.SendBuffer(stream) is { } sendBuffer)
         {
-            _hub.Create(stream, sendBuffer, request, state.Revision);
+            _hub.Create(stream, sendBuffer, request, state.Revision, caller.IsServer ? null : new WatchGrant(replica, caller, state.Auth));
             CatchUpIfIdle();
         }
 
@@ -191,6 +194,7 @@ internal sealed partial class WatchHubGrain(
         CheckLeader();
         lock (Gate)
         {
+            CancelDenied();
             _hub.Pins.Check();
             PublishPosition();
         }
@@ -202,6 +206,17 @@ internal sealed partial class WatchHubGrain(
         }
 
         return Task.CompletedTask;
+    }
+
+    private void CancelDenied()
+    {
+        var auth = replica.State.Auth;
+        if (auth.IsEnabled && auth != _checkedAuth)
+        {
+            _checkedAuth = auth;
+            _hub.CancelDenied();
+            CatchUpIfIdle();
+        }
     }
 
     private void CheckLeader()

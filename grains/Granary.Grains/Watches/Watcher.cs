@@ -17,6 +17,9 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange keys, WatchC
 
     public bool WantsProgress { get; } = request.ProgressNotify;
 
+    /// <summary>Null for a watcher of the server itself, which cannot lose its permission.</summary>
+    public WatchGrant? Grant { get; init; }
+
     /// <summary>Whether part of the revision <see cref="Cursor.Next"/> has been delivered as a fragment.</summary>
     public bool IsInFragments { get; set; }
 

@@ -47,6 +47,19 @@ internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMe
         metrics.Watchers.Add(-1);
     }
 
+    /// <summary>Cancels a watcher if it has lost its permission, and returns whether it has.</summary>
+    /// <remarks>Events are read before this check, so none that was written after a revocation passes it.</remarks>
+    public bool CancelIfDenied(Watcher watcher)
+    {
+        if (watcher.Grant?.Check(watcher.Keys) is not { } error)
+        {
+            return false;
+        }
+
+        Remove(watcher, new WatchResponse { WatchId = watcher.Id, Canceled = true, CancelReason = WatchAccess.Reason(error) });
+        return true;
+    }
+
     protected override bool HasCapacity(Cursor cursor)
     {
         var watcher = (Watcher)cursor;
@@ -57,7 +70,7 @@ internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMe
     {
         var watcher = (Watcher)cursor;
         var events = match.Select(watcher.Selection);
-        if (events.Count == 0)
+        if (events.Count == 0 || CancelIfDenied(watcher))
         {
             return;
         }
@@ -90,6 +103,10 @@ internal sealed class WatcherFanOut(long position, PinningWatchers pins, WatchMe
     protected override void DeliverHistory(Cursor cursor, PassPart part)
     {
         var watcher = (Watcher)cursor;
+        if (CancelIfDenied(watcher))
+        {
+            return;
+        }
 
         // The last fragment must be sent even if it is empty.
         var endsFragments = watcher.IsInFragments && part.End.Revision > watcher.Next;

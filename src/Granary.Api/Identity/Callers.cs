@@ -26,6 +26,11 @@ internal sealed class Callers(Replica replica, ITokens tokens, ILeadership leade
     /// <exception cref="EtcdException">The call has an invalid token.</exception>
     public Caller Of(CallContext call) => Find(call) ?? throw new EtcdException(EtcdError.InvalidAuthToken);
 
+    /// <summary>Like <see cref="Of"/>, but it keeps an identity that needs no login, so that a watch can outlast `auth enable`.</summary>
+    /// <inheritdoc cref="Of" path="/exception"/>
+    public Caller OfWatch(CallContext call) =>
+        call.TrustedCaller ?? (call is { Token: null, CertificateUser: { Length: > 0 } name } ? Caller.Of(name) : Of(call));
+
     /// <summary>Whether the caller is a known user or the server itself; always true if authentication is disabled.</summary>
     public bool IsUser(CallContext call)
     {

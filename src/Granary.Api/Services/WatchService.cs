@@ -29,7 +29,7 @@ internal sealed class WatchService(
         {
             (call as IPacedCall)?.Pace(budget.Flushes, sendBuffer.Stall);
             using var ended = longRunning.Begin(call);
-            var watch = new WatchCall(stream, () => callers.Of(call), sendBuffer, budget.Flushes, watches.Hub, member, options, time);
+            var watch = new WatchCall(stream, () => callers.OfWatch(call), sendBuffer, budget.Flushes, watches.Hub, member, options, time);
             var writer = new WatchResponseWriter(
                 responses, isPaced: call is IPacedCall, options.MaxMessageBytes, () => watches.Hub.Resume(stream), logger);
             await watch.Run(requests, writer, ended);

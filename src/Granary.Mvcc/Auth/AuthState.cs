@@ -51,6 +51,9 @@ public sealed class AuthState
     /// <summary>The roles by name.</summary>
     public ImmutableDictionary<string, Role> Roles { get; }
 
+    // The auth revision at which each user was added. It is not stored, and lacks the users of a state that was loaded.
+    private ImmutableDictionary<string, ulong> AddedAt { get; init; } = ImmutableDictionary<string, ulong>.Empty;
+
     /// <summary>Restores a persisted state.</summary>
     /// <param name="all">The entire content of the state.</param>
     /// <param name="enabledAt">The auth revision at which authentication was last enabled.</param>
@@ -65,11 +68,17 @@ public sealed class AuthState
     {
         var users = Users.ToBuilder();
         var roles = Roles.ToBuilder();
+        var addedAt = AddedAt.ToBuilder();
         foreach (var entry in change.Entries)
         {
             switch (entry.Value)
             {
                 case User user:
+                    if (!users.ContainsKey(entry.Name))
+                    {
+                        addedAt[entry.Name] = change.Revision;
+                    }
+
                     users[entry.Name] = user;
                     break;
                 case Role role:
@@ -77,6 +86,7 @@ public sealed class AuthState
                     break;
                 case var _ when entry.Kind == AuthEntryKind.User:
                     users.Remove(entry.Name);
+                    addedAt.Remove(entry.Name);
                     break;
                 default:
                     roles.Remove(entry.Name);
@@ -89,8 +99,14 @@ public sealed class AuthState
             change.Revision,
             change.IsEnabled && !IsEnabled ? change.Revision : EnabledAt,
             users.ToImmutable(),
-            roles.ToImmutable());
+            roles.ToImmutable())
+        {
+            AddedAt = addedAt.ToImmutable(),
+        };
     }
+
+    /// <summary>Whether this process has seen a user being added after an auth revision.</summary>
+    public bool WasAddedAfter(string user, ulong revision) => AddedAt.GetValueOrDefault(user) > revision;
 
     /// <summary>A caller's permissions, or null if there is no such user or no rule for it. The result is cached.</summary>
     public UserAccess? AccessOf(Caller caller) =>

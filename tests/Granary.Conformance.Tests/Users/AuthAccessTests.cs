@@ -165,7 +165,7 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
     }
 
     [Fact]
-    public async Task Open_watches_and_keep_alives_continue_or_end_as_at_etcd()
+    public async Task Open_streams_reject_requests_as_at_etcd_and_only_Granary_ends_a_watch()
     {
         await Ann(Grant("r", Readwrite, "a", "b"));
         await Root(new LeaseGrantRequest { ID = Lease, TTL = 1000 });
@@ -188,15 +188,16 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
 
             await auth.RoleRevokePermissionAsync(Revoke("r", "a", "b"), Headers(root), cancellationToken: Cancellation);
             await kv.PutAsync(Put("a"), Headers(root), cancellationToken: Cancellation);
-            log.Add(await Next(watch));
+            Assert.True(await watch.ResponseStream.MoveNext(Cancellation));
+            var isGranary = server.Product == Product.Granary;
+            var afterRevocation = watch.ResponseStream.Current;
+            Assert.Equal((isGranary, isGranary ? 0 : 1), (afterRevocation.Canceled, afterRevocation.Events.Count));
             await watch.RequestStream.WriteAsync(Watches("a"), Cancellation);
             log.Add(await Next(watch));
             await keepAlive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = Lease }, Cancellation);
             log.Add(await Next(keepAlive));
 
             await auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = "ann" }, Headers(root), cancellationToken: Cancellation);
-            await kv.PutAsync(Put("a"), Headers(root), cancellationToken: Cancellation);
-            log.Add(await Next(watch));
             await watch.RequestStream.WriteAsync(Watches("a"), Cancellation);
             log.Add(await Next(watch));
             told.Add(string.Join('\n', log));
