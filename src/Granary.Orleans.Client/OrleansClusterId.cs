@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace Granary.Orleans.Client;
 
 /// <summary>Discovers the ID that an Orleans client of a Granary cluster must have in <c>ClusterOptions.ClusterId</c>.</summary>
@@ -34,7 +36,15 @@ public static class OrleansClusterId
         {
             try
             {
-                clusterId = (await http.GetStringAsync(url, found.Token).ConfigureAwait(false)).Trim();
+                using var response = await http.GetAsync(url, found.Token).ConfigureAwait(false);
+                var text = (await response.Content.ReadAsStringAsync(found.Token).ConfigureAwait(false)).Trim();
+                if (response.StatusCode == HttpStatusCode.Forbidden)
+                {
+                    return $"{url.Authority}: {text}";
+                }
+
+                response.EnsureSuccessStatusCode();
+                clusterId = text;
                 await found.CancelAsync().ConfigureAwait(false);
                 return null;
             }

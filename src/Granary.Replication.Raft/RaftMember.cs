@@ -44,7 +44,8 @@ internal sealed class RaftMember : IAsyncDisposable
         View = new ClusterView(log, identity.Cluster);
         Published = new PublishedIndex(log);
         _listed = new ListedMembers(options);
-        _gate = new PeerGate(options, identity, View, _listed, Lifetime);
+        var replicas = new ReadReplicaAccess(View, () => Stored.Replica?.State.Auth, () => RaftLeader!.Won is { IsFree: false }, logger);
+        _gate = new PeerGate(options, identity, View, _listed, replicas, Lifetime);
         _raft = new RaftOptions(Id, options.Times)
         {
             Clock = options.Clock,

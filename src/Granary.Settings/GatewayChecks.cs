@@ -35,7 +35,7 @@ internal static class GatewayChecks
                 ? throw new SettingsException(
                     $"{Flag}={url} would bypass the peer TLS settings, because an Orleans client has the access of a member: " +
                     "listen on https://")
-                : [$"{Flag}={url} does not use TLS: {reach} has full access, even with authentication enabled. {TlsRemedy}"];
+                : [$"{Flag}={url} does not use TLS: {reach} has full access, and is refused once authentication is enabled. {TlsRemedy}"];
         }
 
         return tls is { CertificateFile: not null, KeyFile: not null, TrustedCaFile: not null }

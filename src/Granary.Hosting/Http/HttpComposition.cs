@@ -42,7 +42,10 @@ internal static class HttpComposition
             options.EnableGrpcGateway ? services.GetRequiredService<GatewayEndpoint>().Serve : null,
             options.EnableGrpcGateway ? services.GetRequiredService<PlainKeysEndpoint>().Serve : null,
             options.EnableConsole ? http => services.GetRequiredService<ConsoleEndpoint>().Serve(http) : null,
-            options.ListenOrleansUrl is null ? null : new ClusterIdEndpoint(services.GetRequiredService<ILocalSiloDetails>()).Serve);
+            options.ListenOrleansUrl is null
+                ? null
+                : new ClusterIdEndpoint(
+                    services.GetRequiredService<ILocalSiloDetails>(), services.GetRequiredService<GatewayAccess>()).Serve);
         var health = services.GetRequiredService<HealthEndpoints>();
         var replica = services.GetRequiredService<Replica>();
         var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HttpDispatcher.LogCategory);

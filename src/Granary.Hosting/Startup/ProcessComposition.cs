@@ -3,8 +3,10 @@ using Granary.Hosting.Http;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Hosting.NamedStores;
+using Granary.Hosting.OrleansClients;
 using Granary.Hosting.Stores;
 using Granary.Hosting.Tracing;
+using Orleans.Configuration;
 
 namespace Granary.Hosting.Startup;
 
@@ -34,6 +36,13 @@ internal static class ProcessComposition
         IServiceCollection services, ServerContext server, StoreHost store, CancellationToken cancellationToken)
     {
         SecurityComposition.AddStoredCertificates(services, server.Options, server.Diagnostics.Loggers);
+        if (server.Options.ListenOrleansUrl is { } gateway)
+        {
+            var logger = server.Diagnostics.Loggers.CreateLogger<GatewayAccess>();
+            var access = new GatewayAccess(gateway, () => store.Storage?.Replica.State.Auth, logger);
+            services.AddSingleton(access).Configure<SiloConnectionOptions>(access.AddTo);
+        }
+
         await store.OfferTo(services, cancellationToken);
         ObservedMembershipTable.AddTo(services);
     }

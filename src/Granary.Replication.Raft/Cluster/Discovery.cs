@@ -1,3 +1,4 @@
+using Granary.Replication.Engines;
 using Granary.Replication.Raft.Network;
 using Granary.Replication.Raft.Wire;
 
@@ -9,6 +10,7 @@ internal static class Discovery
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Returns one response for each member.</summary>
+    /// <exception cref="EngineFailedException">A member refuses this new read replica.</exception>
     public static async Task<IReadOnlyList<Response>> Ask(
         RaftEngineOptions options, IEnumerable<(string Name, IReadOnlyList<string> Urls)> members, CancellationToken cancellationToken) =>
         await Task.WhenAll(members.Select(async member =>
@@ -33,7 +35,15 @@ internal static class Discovery
         deadline.CancelAfter(Timeout);
         try
         {
-            using var connection = await PeerConnection.Connect(url, new Hello(), options.Security, deadline.Token);
+            var hello = options.IsReadReplica && !options.Directory.Exists
+                ? new Hello { IsReadReplica = true, PeerUrls = { options.PeerUrls } }
+                : new Hello();
+            using var connection = await PeerConnection.Connect(url, hello, options.Security, deadline.Token);
+            if (connection.Remote.Refusal == Refusal.NotAuthenticated)
+            {
+                throw new EngineFailedException(MemberErrors.NotAuthenticated);
+            }
+
             var response = await connection.Receive(PeerResponse.Parser, MessageLimits.StateBytes, deadline.Token);
             return new Response(name, url) { State = response.State, MemberId = connection.Remote.MemberId };
         }

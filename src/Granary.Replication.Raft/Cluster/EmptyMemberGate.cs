@@ -23,6 +23,8 @@ internal sealed class EmptyMemberGate(IPeerSecurity? security) : IPeerAdmission
 
     public Refusal Check(Hello other) => Refusal.StoreNotOpen;
 
+    public Refusal CheckAccess(PeerConnection connection, PeerRequest? request) => Refusal.None;
+
     private static Task<PeerResponse?> RespondWithoutState(ulong from, PeerRequest request, CancellationToken stopping) =>
         Task.FromResult<PeerResponse?>(new PeerResponse());
 }

@@ -1,4 +1,5 @@
 using Granary.Mvcc.Errors;
+using Granary.Replication.Engines;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Cluster;
@@ -9,6 +10,8 @@ internal static class MemberErrors
     public const string KeepData =
         "to keep the data, stop all members, start the one that has it once with --force-new-cluster=true, " +
         "and add the others with `etcdctl member add` and empty data directories";
+
+    public const string NotAuthenticated = $"the cluster refuses this read replica: {PeerAccess.Reason}";
 
     public static string Removed(RaftEngineOptions options, ulong id) => options.Host is not null
         ? $"the replica {id:x} has been removed from its store"

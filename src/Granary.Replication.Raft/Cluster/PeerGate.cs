@@ -7,7 +7,8 @@ namespace Granary.Replication.Raft.Cluster;
 
 /// <summary>Decides with which processes this member communicates, and remembers what they have stated about themselves.</summary>
 internal sealed class PeerGate(
-    RaftEngineOptions options, Identity identity, ClusterView view, ListedMembers listed, EngineLifetime lifetime) : IPeerGate
+    RaftEngineOptions options, Identity identity, ClusterView view, ListedMembers listed, ReadReplicaAccess replicas,
+    EngineLifetime lifetime) : IPeerGate
 {
     private readonly ConcurrentDictionary<ulong, Hello> _hellos = new();
 
@@ -23,6 +24,7 @@ internal sealed class PeerGate(
         Refusal = refusal,
         NeedsNoLease = !options.Times.ReadsByLease,
         IsOfNamedStore = options.Host is not null,
+        IsReadReplica = options.IsReadReplica,
     };
 
     public TimeSpan ElectionTimeoutOf(ulong member) => _hellos.TryGetValue(member, out var hello)
@@ -67,6 +69,8 @@ internal sealed class PeerGate(
         return knownDirectory == 0 || knownDirectory == other.DirectoryId ? Refusal.None : Refusal.OtherDirectory;
     }
 
+    public Refusal CheckAccess(PeerConnection connection, PeerRequest? request) => replicas.Check(connection, request);
+
     public IOException Refused(Refusal refusal, Hello other)
     {
         if (refusal == Refusal.Removed)
@@ -77,6 +81,10 @@ internal sealed class PeerGate(
         {
             lifetime.Fail(MemberErrors.DataLost(options, identity.MemberId));
         }
+        else if (refusal == Refusal.NotAuthenticated)
+        {
+            lifetime.Fail(MemberErrors.NotAuthenticated);
+        }
 
         return new IOException(options.WithSettingNames(refusal switch
         {
@@ -85,14 +93,19 @@ internal sealed class PeerGate(
                 "--initial-cluster, --initial-cluster-token and restored snapshot; correct them, and remove the data directory of the " +
                 $"wrong member. If most members have lost their data instead, {MemberErrors.KeepData}",
             Refusal.StoreNotOpen => "its replica of this store is not open",
+            Refusal.NotAuthenticated => MemberErrors.NotAuthenticated,
             Refusal.Removed => "it reports that this member has been removed",
             _ => OtherDirectory("it knows this member with another data directory"),
         }));
     }
 
-    public IOException NotAdmitted(Refusal refusal) => new(refusal == Refusal.OtherDirectory
-        ? options.WithSettingNames(OtherDirectory("it has lost its data directory"))
-        : "it has been removed");
+    public IOException NotAdmitted(Refusal refusal) => new(options.WithSettingNames(refusal switch
+    {
+        Refusal.OtherDirectory => OtherDirectory("it has lost its data directory"),
+        Refusal.NotAuthenticated => PeerAccess.Reason,
+        Refusal.StoreNotOpen => "this member does not know yet whether authentication is enabled",
+        _ => "it has been removed",
+    }));
 
     private string OtherDirectory(string finding) => options.Host is null ? MemberErrors.OtherDirectory(finding) : finding;
 }

@@ -17,4 +17,9 @@ internal interface IPeerAdmission
 
     /// <summary>Checks the other side of an admitted connection again.</summary>
     Refusal Check(Hello other);
+
+    /// <summary>Checks whether the other side of a connection may have the store's data.</summary>
+    /// <param name="connection">The connection.</param>
+    /// <param name="request">The request that has arrived on it or is about to be sent; null for its hello.</param>
+    Refusal CheckAccess(PeerConnection connection, PeerRequest? request);
 }

@@ -23,6 +23,12 @@ internal sealed partial class PeerClient(IPeerGate gate, ClusterTimes times, Act
         var connection = pool.Take() ?? await Connect(member, pool, cancellationToken);
         try
         {
+            // Learners are fed through this method alone.
+            if (gate.CheckAccess(connection, request) is not Refusal.None and var refusal)
+            {
+                throw gate.NotAdmitted(refusal);
+            }
+
             await connection.Send(request, cancellationToken);
             var response = request.BodyCase == PeerRequest.BodyOneofCase.None ? null
                 : await Receive(connection, request, cancellationToken);

@@ -31,6 +31,9 @@ internal sealed class PeerConnection : IDuplexPipe, IDisposable
     /// <summary>The other side's first message.</summary>
     public Hello Remote { get; private set; } = null!;
 
+    /// <summary>Whether the other side has presented a verified certificate.</summary>
+    public bool IsAuthenticated { get; private set; }
+
     /// <summary>The bytes after the hello, for a relayed connection.</summary>
     public PipeReader Input => _input;
 
@@ -59,6 +62,7 @@ internal sealed class PeerConnection : IDuplexPipe, IDisposable
             Stream stream = new NetworkStream(socket, ownsSocket: true);
             await stream.WriteAsync(PrefaceOf(security), cancellationToken);
             var connection = new PeerConnection(socket, security is null ? stream : await security.Connect(stream, AddressOf(socket), parsed.IdnHost, cancellationToken));
+            connection.IsAuthenticated = security is { VerifiesPeers: true };
             await connection.Send(own, cancellationToken);
             await connection.ReceiveHello(cancellationToken);
             return connection;
@@ -82,6 +86,7 @@ internal sealed class PeerConnection : IDuplexPipe, IDisposable
         }
 
         var connection = new PeerConnection(socket, security is null ? stream : await security.Accept(stream, AddressOf(socket), cancellationToken));
+        connection.IsAuthenticated = security is { VerifiesPeers: true };
         await connection.ReceiveHello(cancellationToken);
         return connection;
     }

@@ -23,10 +23,11 @@ internal sealed partial class PeerServer(
     {
         var other = connection.Remote;
         var refusal = other.MemberId == 0 ? Refusal.None : gate.Admit(other);
+        refusal = refusal == Refusal.None ? gate.CheckAccess(connection, request: null) : refusal;
         await connection.Send(gate.NewHello(refusal), handshake);
         try
         {
-            if (other.MemberId == 0)
+            if (other.MemberId == 0 && refusal == Refusal.None)
             {
                 // A process that is not a member yet may only ask for the cluster state.
                 await connection.Send((await handle(0, new PeerRequest { Discover = new Empty() }, stopping))!, handshake);
@@ -37,8 +38,9 @@ internal sealed partial class PeerServer(
             {
                 var request = await connection.Receive(PeerRequest.Parser, maxRequestBytes, stopping);
 
-                // The member may have been removed since it connected.
+                // The member may have been removed since it connected, or authentication enabled.
                 refusal = gate.Check(other);
+                refusal = refusal == Refusal.None ? gate.CheckAccess(connection, request) : refusal;
                 var response = refusal == Refusal.None
                     ? await handle(other.MemberId, request, stopping)
                     : new PeerResponse { Refusal = refusal };

@@ -8,6 +8,9 @@ public interface IPeerSecurity
     /// <summary>False if a peer URL with http:// gets TLS too.</summary>
     bool NeedsHttpsUrl { get; }
 
+    /// <summary>Whether a handshake succeeds only with a verified certificate of the other side.</summary>
+    bool VerifiesPeers { get; }
+
     Task<Stream> Accept(Stream connection, IPEndPoint remote, CancellationToken cancellationToken);
 
     /// <param name="connection">The connection.</param>

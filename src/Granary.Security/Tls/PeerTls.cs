@@ -43,6 +43,8 @@ internal sealed partial class PeerTls : IPeerSecurity
 
     public bool RequiresClientCertificate => _options.RequiresClientCertificate;
 
+    public bool VerifiesPeers => RequiresClientCertificate && !IsSelfSigned;
+
     public SslStreamCertificateContext ServerCertificate => Current().Server;
 
     public SslStreamCertificateContext ClientCertificate => Current().Client;

@@ -109,6 +109,9 @@ internal static class Swarm
         LastRelease => scenario.Voters == 3,
         Distance => scenario is { Engine: Engine.Raft, Voters: > 1 },
         ShortLog or LeaseReads => scenario.Engine != Engine.Embedded,
+
+        // With authentication enabled, a read replica needs a certificate.
+        Users => scenario.ReadReplicas == 0 || scenario.Has(Tls),
         JsonWebTokens => scenario.Has(Users),
         UnequalSettings => scenario.Voters + scenario.ReadReplicas > 1,
         _ => true,

@@ -70,6 +70,42 @@ public sealed class GatewayTests : IDisposable
     }
 
     [Fact]
+    public async Task Without_TLS_no_client_is_served_while_authentication_is_enabled()
+    {
+        const string Remedy = "--peer-trusted-ca-file";
+        var gateway = new IPEndPoint(IPAddress.Loopback, LoopbackPorts.Take());
+        await using var server = await TestSupport.Server.Start(
+            Product.Granary, Cancellation, $"--listen-orleans-url=http://{gateway}", "--bcrypt-cost=4");
+        await using var root = new GranaryClient(new GranaryClientOptions
+        {
+            Endpoints = { server.Address },
+            UserName = "root",
+            Password = "r",
+        });
+        await root.Administration.AddUserAsync("root", "r", Cancellation);
+        await root.Administration.GrantRoleAsync("root", "root", Cancellation);
+        await using (var connected = await OrleansClientHost.Connect([gateway], "granary"))
+        {
+            await connected.Store.PutAsync("key", "before", cancellationToken: Cancellation);
+            await root.Administration.EnableAuthenticationAsync(Cancellation);
+            await Assert.ThrowsAsync<GranaryException>(() => connected.Store.PutAsync("key", "after", cancellationToken: Cancellation));
+        }
+
+        await server.Stop(Cancellation);
+        await server.StartAgain(Cancellation);
+        await Assert.ThrowsAnyAsync<OrleansException>(() => OrleansClientHost.Connect([gateway], "granary"));
+        Assert.Matches($"Refused the Orleans client .*{Remedy}", server.Log);
+        using var http = new HttpClient();
+        var refusal = await Assert.ThrowsAsync<HttpRequestException>(
+            () => OrleansClusterId.DiscoverAsync(http, [new(server.Address)], Cancellation));
+        Assert.Contains(Remedy, refusal.Message, StringComparison.Ordinal);
+
+        await root.Administration.DisableAuthenticationAsync(Cancellation);
+        await using var admitted = await OrleansClientHost.Connect([gateway], "granary");
+        Assert.Equal("before", (await admitted.Store.GetAsync("key", Cancellation))?.Value.ToString());
+    }
+
+    [Fact]
     public async Task With_TLS_only_a_certificate_that_a_member_could_use_is_accepted()
     {
         var authority = new Authority(_directory, "peers");

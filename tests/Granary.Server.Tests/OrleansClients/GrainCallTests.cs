@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Orleans.Client;
@@ -40,8 +41,19 @@ public sealed class GrainCallTests
     [Fact]
     public async Task A_call_has_the_permissions_of_the_user_that_the_client_names()
     {
-        await using var server = await Start();
-        await using var trusted = await Connect();
+        // With authentication enabled, the gateway needs certificates.
+        var directory = Directory.CreateTempSubdirectory("granary-gateway-");
+        var authority = new Authority(directory.FullName, "peers");
+        var (certificate, key) = authority.Issue("member");
+        await using var server = await MemoryHost.Start(
+            null,
+            [
+                ("listen-orleans-url", $"https://{_gateway}"),
+                ("peer-cert-file", certificate),
+                ("peer-key-file", key),
+                ("peer-trusted-ca-file", authority.CertificateFile),
+            ]);
+        await using var trusted = await ConnectAs(null);
         var administration = trusted.Store.Administration;
         await administration.AddUserAsync("root", "secret", Cancellation);
         await administration.GrantRoleAsync("root", "root", Cancellation);
@@ -49,13 +61,23 @@ public sealed class GrainCallTests
         await administration.EnableAuthenticationAsync(Cancellation);
         await trusted.Store.PutAsync("key", "value", cancellationToken: Cancellation);
 
-        await using var reader = await Connect(static options => options.UserName = "reader");
+        await using var reader = await ConnectAs("reader");
         Assert.Equal(
             StatusCode.PermissionDenied,
             (await Assert.ThrowsAsync<GranaryException>(() => reader.Store.GetAsync("key", Cancellation))).StatusCode);
         var watch = await Assert.ThrowsAsync<GranaryException>(
             () => reader.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Cancellation).FirstAsync(Cancellation).AsTask());
         Assert.Equal(StatusCode.PermissionDenied, watch.StatusCode);
+        directory.Delete(recursive: true);
+
+        Task<OrleansClientHost> ConnectAs(string? user) => OrleansClientHost.Connect([_gateway], "granary", client => client
+            .AddGranaryClient(options => options.UserName = user)
+            .UseTls(tls =>
+            {
+                tls.LocalCertificate = X509Certificate2.CreateFromPemFile(certificate, key);
+                tls.OnAuthenticateAsClient = static (_, handshake) => handshake.TargetHost = "127.0.0.1";
+                tls.AllowAnyRemoteCertificate();
+            }));
     }
 
     [Theory]
