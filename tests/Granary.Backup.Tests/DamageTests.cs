@@ -21,7 +21,7 @@ public sealed class DamageTests : BackupTest
         var random = new Random(seed);
         await File.WriteAllTextAsync(PathOf("key"), new string('k', 32), Cancellation);
         await using var server = await WriteBackup(isEncrypted ? [$"--backup-key-file={PathOf("key")}"] : []);
-        using var reader = new BackupReader(BackupUrl.Parse(Url), [BackupKey.Read(PathOf("key"))]);
+        using var reader = new BackupReader(BackupUrl.Parse(Url), isEncrypted ? [BackupKey.Read(PathOf("key"))] : []);
         var snapshot = Objects().Single(static one => one.IsBase);
         foreach (var (victim, fault) in Objects().Where(one => one.IsBase || one.Index > snapshot.Index).SelectMany(static one => Faults.Select(fault => (one, fault))))
         {

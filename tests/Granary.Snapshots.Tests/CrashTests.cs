@@ -64,7 +64,9 @@ public sealed class CrashTests : SnapshotTest
             await server.Kill(Cancellation);
         }
 
-        Assert.Equal(["lock", "log", "store"], Directory.EnumerateFileSystemEntries(server.DataDirectory).Select(Path.GetFileName).Order());
+        Assert.Equal(
+            [".gitignore", "lock", "log", "store"],
+            Directory.EnumerateFileSystemEntries(server.DataDirectory).Select(Path.GetFileName).Order(StringComparer.Ordinal));
         await server.StartAgain(Cancellation);
         var after = await All(server);
         Assert.Equal(before.Header.Revision, after.Header.Revision);

@@ -1,5 +1,7 @@
 using Google.Protobuf;
 using Granary.Client;
+using Granary.Grains.Watches;
+using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.TestSupport;
 using Grpc.Core;
@@ -80,6 +82,20 @@ public sealed class WatchAccessTests : IAsyncLifetime
 
         await _server.Kv.PutAsync(new() { Key = Key }, _root);
         Assert.Single((await Next(watch)).Events);
+    }
+
+    [Fact]
+    public async Task A_watch_outlives_the_auth_revision_of_its_JSON_web_token()
+    {
+        await Enable();
+        var auth = _server.Replica.State.Auth;
+        var grant = new WatchGrant(_server.Replica, Caller.Of("ann", tokenRevision: auth.Revision), auth);
+        var keys = new Mvcc.Keys.KeyRange(Key, ByteString.Empty);
+
+        await AddUser("bob", "reader");
+        Assert.Null(grant.Check(keys));
+        await _auth.UserDeleteAsync(new() { Name = "ann" }, _root);
+        Assert.Equal(Denied, grant.Check(keys)?.Text);
     }
 
     [Fact]
