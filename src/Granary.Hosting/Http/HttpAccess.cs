@@ -49,7 +49,10 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
         // Listeners for HTTP or for metrics alone have been configured.
         var isPrivate = options.HasPrivateClientUrl && listener?.Purpose.HasFlag(ListenerPurpose.Grpc) is true;
         var isOriginAllowed = origin.Length > 0 && IsNamed(origin);
-        if (listener is not { IsSecure: true } && _hosts.Refusal(context.Request, isPrivate, isOriginAllowed) is { } refusal)
+
+        // A browser has verified the name in a certificate. With the secret, it comes through granary proxy, and has not.
+        var isNameVerified = listener is { IsSecure: true } && options.Tls.Secret is null;
+        if (!isNameVerified && _hosts.Refusal(context.Request, isPrivate, isOriginAllowed) is { } refusal)
         {
             await PlainText.Write(context, StatusCodes.Status421MisdirectedRequest, refusal + "\n");
             return true;
