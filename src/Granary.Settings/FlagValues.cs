@@ -107,6 +107,14 @@ internal static partial class FlagValues
             ? items
             : throw new FormatException("the list is empty");
 
+    /// <summary>Host names without a final dot, and IP addresses.</summary>
+    public static IReadOnlyList<string> Hosts(string text) =>
+    [
+        .. List(text).Select(static host => Uri.CheckHostName(host) == UriHostNameType.Unknown
+            ? throw new FormatException($"\"{host}\" is not a host name or an IP address: write it without a scheme, port or wildcard")
+            : host.TrimEnd('.')),
+    ];
+
     /// <summary>URLs by which others reach this server.</summary>
     public static IReadOnlyList<string> Urls(string text)
     {

@@ -44,6 +44,10 @@ internal static class Flags
                 (o, v) => o with { ListenClientUrls = [.. FlagValues.List(v).Select(ListenUrl.Parse)] }),
             new("advertise-client-urls", "URL,...", "URLs at which clients reach this member. Required with --listen-client-urls (default: http://localhost:2379).",
                 (o, v) => o with { AdvertiseClientUrls = FlagValues.Urls(v) }),
+            new("extra-host-names", "HOST,...",
+                "Further names and addresses of this member, such as a load balancer's. Like the advertised ones, they are served " +
+                "to /kv and the console, and named in the certificate from the cluster secret (default: none).",
+                (o, v) => o with { ExtraHostNames = FlagValues.Hosts(v) }, IsOwn: true),
             new("listen-client-http-urls", "URL,...", "URLs to listen on for HTTP requests. If set, --listen-client-urls serves only gRPC (default: none).",
                 (o, v) => o with { ListenClientHttpUrls = [.. FlagValues.List(v).Select(ListenUrl.Parse)] }),
             new("max-connections", "N",

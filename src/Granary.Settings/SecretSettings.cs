@@ -48,6 +48,7 @@ internal static class SecretSettings
             Dns.GetHostName(),
             .. options.AllListenUrls.Select(static url => url.EndPoint?.Address.ToString()).OfType<string>(),
             .. options.AdvertiseClientUrls.Select(static url => Uri.TryCreate(url, UriKind.Absolute, out var parsed) ? parsed.IdnHost : ""),
+            .. options.ExtraHostNames,
             .. options.HostWhitelist,
         ];
         return options with

@@ -86,6 +86,9 @@ internal sealed record ServerOptions
     /// <summary>The host names that are accepted on HTTP without TLS, or * for any; empty for the default rule.</summary>
     public IReadOnlyList<string> HostWhitelist { get; init; } = [];
 
+    /// <summary>The names and addresses under which clients reach this member besides its advertised URLs, as a load balancer's.</summary>
+    public IReadOnlyList<string> ExtraHostNames { get; init; } = [];
+
     /// <summary>Whether the client port is an application's default, which serves no other host names than loopback ones.</summary>
     public bool HasPrivateClientUrl { get; init; }
 

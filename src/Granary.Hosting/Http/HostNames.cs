@@ -18,7 +18,8 @@ internal sealed class HostNames(ServerOptions options)
 
     private readonly HashSet<string> _advertised = new(
         options.AdvertiseClientUrls.Concat(options.AdvertisedPeerUrls)
-            .Select(static url => Uri.TryCreate(url, UriKind.Absolute, out var parsed) ? parsed.Host.TrimEnd('.') : ""),
+            .Select(static url => Uri.TryCreate(url, UriKind.Absolute, out var parsed) ? parsed.Host.TrimEnd('.') : "")
+            .Concat(options.ExtraHostNames),
         StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Returns why a request's host is not served, with the remedy; null if it is served.</summary>
@@ -33,8 +34,8 @@ internal sealed class HostNames(ServerOptions options)
             isPrivate ? (IsLoopback(host), "Use localhost, or set Granary:HostWhitelist.")
             : _listed.Count > 0 ? (_listed.Contains(Any) || IsIn(_listed, host), "Add it to --host-whitelist, or use TLS.")
             : (isOriginAllowed || !IsGuarded(request) || IsOwn(host),
-                "Use an IP address, localhost, an advertised name or TLS, or list all of the server's names and addresses in " +
-                "--host-whitelist (Granary:HostWhitelist in an application).");
+                "Use an IP address, localhost, an advertised name or TLS, or add it to --extra-host-names " +
+                "(Granary:ExtraHostNames in an application).");
         return isServed ? null : $"The host name \"{host}\" is not allowed. {remedy}";
     }
 

@@ -60,6 +60,27 @@ public sealed class HostNameTests
         await AssertStatus(server, Foreign, requests, isServed: true);
     }
 
+    [Fact]
+    public async Task Extra_names_are_served_in_addition()
+    {
+        var names = FlagValues.Hosts("Service.test.,bücher.test,fd00::1");
+        await using var server = await Start(options => options with { ExtraHostNames = names });
+
+        foreach (var host in (string[])["service.test:2379", "xn--bcher-kva.test", "10.1.2.3", "localhost"])
+        {
+            await AssertStatus(server, host, Guarded, isServed: true);
+        }
+
+        await AssertStatus(server, Foreign, Guarded, isServed: false);
+    }
+
+    [Theory]
+    [InlineData("*")]
+    [InlineData("service.test:2379")]
+    [InlineData("http://service.test")]
+    public void An_extra_name_that_could_match_no_request_is_refused(string name) =>
+        Assert.Contains(name, Assert.Throws<FormatException>(() => FlagValues.Hosts(name)).Message, StringComparison.Ordinal);
+
     [Theory]
     [InlineData("*")]
     [InlineData("page.test")]
@@ -88,7 +109,7 @@ public sealed class HostNameTests
             request.Headers.Add(one.Header, one.Value.Replace("{host}", host, StringComparison.Ordinal));
             using var response = await Http.SendAsync(request, Cancellation);
             var text = await response.Content.ReadAsStringAsync(Cancellation);
-            var namesRemedy = text.Contains("--host-whitelist", StringComparison.Ordinal);
+            var namesRemedy = text.Contains("--extra-host-names", StringComparison.Ordinal);
             Assert.True(
                 isServed ? response.IsSuccessStatusCode : response.StatusCode == HttpStatusCode.MisdirectedRequest && namesRemedy,
                 $"{one} under {host}: {response.StatusCode}");
