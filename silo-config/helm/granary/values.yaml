@@ -9,6 +9,15 @@ image:
 # Names of Secrets.
 imagePullSecrets: []
 
+# The cluster secret gives mutual TLS to the peer port, and to the client port unless that has tls.client.existingSecret.
+clusterSecret:
+  # A Secret with the output of `openssl rand -hex 32`, and its key. A running release cannot add or remove it.
+  existingSecret: ""
+  secretKey: secret
+
+# The chart refuses a port that admits strangers. Set this if only trusted programs can reach the pods, or to upgrade an open release.
+trustedNetwork: false
+
 # raft or postgres. It cannot be changed later.
 engine: raft
 
@@ -64,13 +73,14 @@ postgres:
 
 tls:
   client:
-    # A Secret with tls.crt and tls.key, valid for NAME.NAMESPACE.svc and *.NAME-peers.NAMESPACE.svc. Without it, clients use plain HTTP.
+    # A Secret with tls.crt and tls.key, valid for NAME.NAMESPACE.svc and *.NAME-peers.NAMESPACE.svc.
+    # Without it, clients use the cluster secret, or else plain HTTP.
     existingSecret: ""
     # Require a client certificate from the CA in that Secret's ca.crt.
     clientCertAuth: false
   peer:
     # A Secret with tls.crt, tls.key and ca.crt, valid for *.NAME-peers.NAMESPACE.svc as a server and as a client.
-    # Without it, `helm install` generates such a Secret for Raft. Under `helm template`, Raft members do not authenticate each other.
+    # Without it and the cluster secret, `helm install` generates such a Secret for Raft. `helm template` cannot.
     existingSecret: ""
 
 auth:
@@ -149,6 +159,8 @@ listenOnPodIP: false
 service:
   type: ClusterIP
   annotations: {}
+  # Further names and addresses that clients use, such as a load balancer's: for the cluster secret's certificate, /kv and the console.
+  extraHostNames: []
 
 serviceAccount:
   annotations: {}

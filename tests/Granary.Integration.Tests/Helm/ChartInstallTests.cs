@@ -13,6 +13,48 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     // YAML, JSON, a shell and the kubelet would each change this text if it were not escaped.
     private const string AwkwardText = """a "b" 'c' \n #d $(POD_NAME) $$ {{e}} é""";
 
+    private const string Open = "listenOnPodIP: true\ntrustedNetwork: true";
+
+    [Fact]
+    [Needs(Need.Etcd)]
+    public async Task The_cluster_secret_closes_the_members_and_serves_the_Jobs_the_replicas_and_the_names_of_the_Services()
+    {
+        const string Values = """
+            listenOnPodIP: true
+            replicas: 1
+            readReplicas: {count: 1}
+            clusterSecret: {existingSecret: shared, secretKey: text}
+            auth: {enabled: true, existingSecret: root}
+            stores: {team-a: {port: 12379, allowClients: ["*"]}}
+            """;
+        await using var release = await Release.Prepare(store.Kubernetes, "closed");
+        var files = await release.CreateClusterSecret("shared", "text");
+        await release.CreateSecret("root", ("password", "secret"));
+
+        Assert.Contains("granary certificate", await release.Apply(Values), StringComparison.Ordinal);
+        await release.Kubelet.RunUntil(
+            "the replica is ready", () => Task.FromResult(release.Kubelet.Pods.Count(pod => pod.Status.IsReady) == 2), Cancellation);
+
+        await release.Etcdctl([.. files, "--endpoints=https://granary.closed.svc:12379", "put", "color", "red"]);
+        await release.Etcdctl([.. files, "--endpoints=https://granary.closed.svc:2379", "--user=root:secret", "put", "color", "blue"]);
+        foreach (var host in (string[])["granary.closed.svc", "granary-read.closed.svc", release.Kubelet.Pods[0].Address])
+        {
+            string[] curl = ["curl", "--silent", "--show-error", $"https://{host}:2379/kv/color"];
+            string[] admitted = [.. curl, .. files.SelectMany(static flag => flag.Split('=', 2))];
+            Assert.Equal("blue", (await release.Node.Run([.. admitted, "--user", "root:secret"], Cancellation)).All.Trim());
+            Assert.Contains("user name is empty", (await release.Node.Run(admitted, Cancellation)).All, StringComparison.Ordinal);
+        }
+
+        foreach (var port in (int[])[2379, 2380, 12379])
+        {
+            string[] stranger = ["curl", "--insecure", $"https://granary.closed.svc:{port}/version"];
+            Assert.NotEqual(0, (await release.Node.Run(stranger, Cancellation)).ExitCode);
+        }
+
+        var removal = await release.TryApply(Open, "replicas=1");
+        Assert.Contains("cannot add or remove clusterSecret", removal.Error, StringComparison.Ordinal);
+    }
+
     [Fact]
     [Needs(Need.Etcd)]
     public async Task Raft_members_form_a_cluster_with_TLS_authentication_and_backup_and_survive_a_rolling_upgrade()
@@ -110,7 +152,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     [Needs(Need.Etcd)]
     public async Task Read_replicas_join_an_installed_release_without_restarting_its_voters()
     {
-        const string Values = "{listenOnPodIP: true, replicas: 1}";
+        const string Values = Open + "\nreplicas: 1";
         const string Replicas = "--endpoints=granary-read.readers.svc:2379";
         await using var release = await Release.Prepare(store.Kubernetes, "readers");
         await release.Apply(Values);
@@ -121,6 +163,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
 
         await release.Etcdctl(Replicas, "put", "color", "blue");
         Assert.Equal("blue", await release.Etcdctl(Replicas, "get", "color", "--print-value-only"));
+        Assert.Equal("blue", (await release.Node.Run(["curl", "http://granary-read.readers.svc:2379/kv/color"], Cancellation)).Output);
         Assert.Contains("\"isLearner\":true", await release.Etcdctl(Replicas, "endpoint", "status", "-w=json"), StringComparison.Ordinal);
         Assert.Equal(["granary-0", "granary-read-0", "granary-read-1"], (await StartedMembers(release, Replicas)).Keys);
         Assert.Equal(3, release.Kubelet.Pods.Count);
@@ -130,7 +173,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     [Needs(Need.Etcd)]
     public async Task Raft_members_are_added_removed_and_replaced_as_the_manual_describes()
     {
-        const string Values = "listenOnPodIP: true";
+        const string Values = Open;
         const string FirstMember = "--endpoints=granary-0.granary-peers.scale.svc:2379";
         await using var release = await Release.Prepare(store.Kubernetes, "scale");
         await release.Apply(Values);
@@ -176,6 +219,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     {
         const string Values = """
             listenOnPodIP: true
+            trustedNetwork: true
             engine: postgres
             replicas: 2
             postgres: {existingSecret: db, schema: "My $(POD_NAME) #1"}
@@ -232,6 +276,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await release.Apply(
             $$$"""
             replicas: 1
+            trustedNetwork: true
             serviceMonitor: {enabled: true, labels: {release: "true"}}
             extraArgs: [{{{JsonSerializer.Serialize($"--audit-log=/data/{AwkwardText}")}}}]
             extraEnv: [{name: TEXT, value: {{{text}}}}]
@@ -268,7 +313,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     [Fact]
     public async Task A_new_release_authenticates_peers_and_refuses_a_rollout_that_would_cost_the_quorum()
     {
-        const string Values = "listenOnPodIP: true";
+        const string Values = Open;
         await using var release = await Release.Prepare(store.Kubernetes, "degraded");
         await release.Apply(Values);
         Assert.All(release.Kubelet.Pods, static pod => Assert.Contains("--peer-client-cert-auth", Arguments(pod)));
@@ -302,7 +347,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
     [Fact]
     public async Task A_release_that_was_never_upgraded_founds_no_second_cluster_after_its_volumes_are_lost()
     {
-        const string Values = "listenOnPodIP: true\nreplicas: 2";
+        const string Values = Open + "\nreplicas: 2";
         await using var release = await Release.Prepare(store.Kubernetes, "lost");
         var kubelet = release.Kubelet;
         await release.Apply(Values);
@@ -353,17 +398,27 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await release.Etcdctl(Endpoint, "put", "color", "blue");
 
         release.ChartDirectory = null;
-        await release.Apply("", "--reuse-values");
+        Assert.Contains("set trustedNetwork=true", (await release.TryApply("", "--reuse-values")).Error, StringComparison.Ordinal);
+        await release.Apply("", "--reuse-values", "trustedNetwork=true");
 
         Assert.Equal(["granary-2", "granary-1", "granary-0"], release.Kubelet.Pods.Skip(3).Select(static pod => pod.Name));
         Assert.All(release.Kubelet.Pods, static pod => Assert.Contains("--peer-auto-tls", Arguments(pod)));
         Assert.Empty(release.Kubelet.Jobs);
 
+        const string Closed = "clusterSecret.existingSecret=shared";
+        var files = await release.CreateClusterSecret("shared", "secret");
+        Assert.Contains("run `helm uninstall`", (await release.TryApply("", "--reuse-values", Closed)).Error, StringComparison.Ordinal);
+
         await release.Uninstall();
-        await release.Apply(Values);
+        await release.Apply(Open);
 
         Assert.Contains("--peer-client-cert-auth", Arguments(release.Kubelet.Pods[^1]));
         Assert.Equal("blue", await release.Etcdctl(Endpoint, "get", "color", "--print-value-only"));
+
+        await release.Uninstall();
+        await release.Apply(Values, Closed);
+
+        Assert.Equal("blue", await release.Etcdctl([.. files, Endpoint, "get", "color", "--print-value-only"]));
     }
 
     private static IEnumerable<string> Arguments(Kubelet.Pod pod) =>

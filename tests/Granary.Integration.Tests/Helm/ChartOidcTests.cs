@@ -73,7 +73,7 @@ public sealed class ChartOidcTests : IntegrationTest
 
     private static async Task<string> Render(string values)
     {
-        const string Common = "image: {repository: granary}\nauth: {enabled: true, existingSecret: root}\n";
+        const string Common = "image: {repository: granary}\ntrustedNetwork: true\nauth: {enabled: true, existingSecret: root}\n";
         var run = await Chart.Run(["template", "store"], Common + values, Cancellation);
         Assert.True(run.ExitCode == 0, run.All);
         return run.Output;

@@ -4,7 +4,7 @@ namespace Granary.Integration.Tests.Helm;
 [Needs(Need.Helm)]
 public sealed class ChartValuesTests : IntegrationTest
 {
-    private const string Image = "image: {repository: granary}\n";
+    private const string Image = "image: {repository: granary}\ntrustedNetwork: true\n";
     private const string ByName = "storeRouting: {domain: stores.test, port: 443}\ntls: {client: {existingSecret: tls}}\n";
 
     [Theory]
@@ -59,6 +59,7 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("readReplicas: {count: 17}", "count")]
     [InlineData("stores: {Team_A: {port: 12379}}", "Team_A")]
     [InlineData("storeRouting: {domain: '*.example'}", "domain")]
+    [InlineData("service: {extraHostNames: ['store.test:2379']}", "extraHostNames")]
     [InlineData("engine: embedded", "engine")]
     [InlineData("backup: {url: 's3://key:secret@bucket'}", "url")]
     [InlineData("backup: {interval: 10}", "interval")]
@@ -90,7 +91,7 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("stores: {a: {port: 12379, allowClients: [a]}}", "allowClients needs tls.client.clientCertAuth")]
     [InlineData("readReplicas: {count: 2, hostStores: true, confirmStoreHosts: 1}", "set it to -1")]
     [InlineData("persistence: {enabled: false}", "the Raft engine needs persistence.enabled")]
-    [InlineData("networkPolicy: {enabled: false}", "needs tls.peer.existingSecret or networkPolicy.enabled")]
+    [InlineData("networkPolicy: {enabled: false}", "tls.peer.existingSecret or networkPolicy.enabled")]
     [InlineData("replicas: 4\npodDisruptionBudget: {maxUnavailable: 2}", "would let evictions take the Raft majority")]
     [InlineData("tls: {client: {clientCertAuth: true}}", "clientCertAuth needs tls.client.existingSecret")]
     [InlineData("auth: {enabled: true}", "auth.enabled needs auth.existingSecret")]

@@ -19,10 +19,15 @@ internal sealed partial record Container(string User, string Group, string[] Com
     public bool CallsApi => Variables.ContainsKey(ApiHost);
 
     /// <summary>Resolves a pod's only container by the kubelet's rules, and creates its volumes on the node.</summary>
-    public static async Task<Container> Resolve(JsonNode pod, string address, ControlPlane kubernetes, Node node, CancellationToken cancellationToken)
+    public static Task<Container> Resolve(
+        JsonNode pod, string address, ControlPlane kubernetes, Node node, CancellationToken cancellationToken) =>
+        Resolve(pod, Items(pod["spec"]!["containers"]).Single(), address, kubernetes, node, cancellationToken);
+
+    /// <summary>The same for a given container of the pod, such as an init container.</summary>
+    public static async Task<Container> Resolve(
+        JsonNode pod, JsonNode container, string address, ControlPlane kubernetes, Node node, CancellationToken cancellationToken)
     {
         var (metadata, spec) = (pod["metadata"]!, pod["spec"]!);
-        var container = Items(spec["containers"]).Single();
 
         var variables = new Dictionary<string, string>();
         foreach (var source in Items(container["envFrom"]))

@@ -58,8 +58,15 @@ internal sealed class Kubelet(ControlPlane kubernetes, Node node, string @namesp
         foreach (var (uid, manifest) in wanted.Where(entry => _pods.All(pod => pod.Uid != entry.Key)))
         {
             var address = $"127.0.1.{_pods.Count + 1}";
-            var process = node.StartContainer(await Container.Resolve(manifest!, address, kubernetes, node, cancellationToken));
-            _pods.Add(new Pod(uid, manifest!, address, process));
+            foreach (var init in manifest!["spec"]!["initContainers"]?.AsArray() ?? [])
+            {
+                var container = await Container.Resolve(manifest, init!, address, kubernetes, node, cancellationToken);
+                var run = await Tool.End(node.StartContainer(container), cancellationToken);
+                Assert.True(run.ExitCode == 0, run.All);
+            }
+
+            var process = node.StartContainer(await Container.Resolve(manifest, address, kubernetes, node, cancellationToken));
+            _pods.Add(new Pod(uid, manifest, address, process));
         }
 
         var current = _pods.Where(pod => wanted.ContainsKey(pod.Uid)).ToList();

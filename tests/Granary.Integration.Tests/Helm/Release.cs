@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text.Json;
 using Granary.Integration.Tests.Kubernetes;
 
@@ -48,6 +49,16 @@ internal sealed class Release : IAsyncDisposable
     /// <summary>Creates a Secret with the keys that cert-manager writes.</summary>
     public Task CreateTlsSecret(string name, Authority authority, (string CertificateFile, string KeyFile) issued) => CreateSecret(
         name, ("tls.crt", File.ReadAllText(issued.CertificateFile)), ("tls.key", File.ReadAllText(issued.KeyFile)), ("ca.crt", File.ReadAllText(authority.CertificateFile)));
+
+    /// <summary>Creates a Secret with a new cluster secret. Returns etcdctl's flags for the files of <c>granary certificate</c>.</summary>
+    public async Task<string[]> CreateClusterSecret(string name, string key)
+    {
+        var (secret, files) = (RandomNumberGenerator.GetHexString(64), Node.Volume($"{name}-files"));
+        await CreateSecret(name, (key, secret + "\n"));
+        var run = await Tool.End(Tool.StartGranary([("GRANARY_SECRET", secret)], ["certificate", files]), Cancellation);
+        Assert.True(run.ExitCode == 0, run.All);
+        return [$"--cacert={files}/ca.pem", $"--cert={files}/cert.pem", $"--key={files}/key.pem"];
+    }
 
     /// <summary>Installs or upgrades the release, and runs its pods until Helm exits.</summary>
     /// <param name="values">The content of a values file.</param>

@@ -34,7 +34,9 @@
 - --trusted-ca-file=/etc/granary/client-tls/ca.crt
 - --client-cert-auth
 {{- end }}
-{{- if include "granary.peerSecret" . }}
+{{- if include "granary.clusterSecret" . }}
+- {{ include "granary.clusterSecretFlag" . }}
+{{- else if include "granary.peerSecret" . }}
 - --peer-cert-file=/etc/granary/peer-tls/tls.crt
 - --peer-key-file=/etc/granary/peer-tls/tls.key
 - --peer-trusted-ca-file=/etc/granary/peer-tls/ca.crt

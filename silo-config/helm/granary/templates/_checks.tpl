@@ -16,8 +16,8 @@
     {{- if not .persistence.enabled -}}
       {{- fail "the Raft engine needs persistence.enabled: the volumes hold the only copies of the data" -}}
     {{- end -}}
-    {{- if not (or (include "granary.peerSecret" $) .networkPolicy.enabled) -}}
-      {{- fail "the Raft engine needs tls.peer.existingSecret or networkPolicy.enabled: otherwise every pod has full access through the peer port" -}}
+    {{- if not (or (include "granary.verifiesPeers" $) .networkPolicy.enabled) -}}
+      {{- fail "the Raft engine needs clusterSecret.existingSecret, tls.peer.existingSecret or networkPolicy.enabled: otherwise every pod has full access through the peer port" -}}
     {{- end -}}
     {{- if and .podDisruptionBudget.enabled (gt (int .podDisruptionBudget.maxUnavailable) (max 1 (div (sub .replicas 1) 2))) -}}
       {{- fail "podDisruptionBudget.maxUnavailable would let evictions take the Raft majority: it must be less than half of replicas" -}}
@@ -59,11 +59,12 @@
 {{- include "granary.checkOidc" . -}}
 {{- include "granary.checkStores" . -}}
 {{- include "granary.checkExtraFlags" . -}}
+{{- include "granary.checkClusterSecret" . -}}
 {{- end -}}
 
 {{/* Refuses a setting in extraArgs or extraEnv that would override or defeat the chart's own. */}}
 {{- define "granary.checkExtraFlags" -}}
-{{- $own := list "config-file" "initial-cluster" "initial-cluster-state" "postgres" "read-replica" -}}
+{{- $own := list "config-file" "extra-host-names" "initial-cluster" "initial-cluster-state" "postgres" "read-replica" "secret" "secret-file" -}}
 {{- range include "granary.args" . | fromYamlArray -}}
   {{- $own = append $own (splitList "=" . | first | trimPrefix "--") -}}
 {{- end -}}

@@ -13,7 +13,7 @@
 {{- end -}}
 
 {{- define "granary.clientScheme" -}}
-{{- empty .Values.tls.client.existingSecret | ternary "http" "https" -}}
+{{- or .Values.tls.client.existingSecret (include "granary.clusterSecret" .) | empty | ternary "http" "https" -}}
 {{- end -}}
 
 {{- define "granary.endpoint" -}}
@@ -87,6 +87,12 @@ tolerations: {{ toJson . }}
 {{- end }}
 {{- end -}}
 
+{{/* The resources of a container that runs a granary command. */}}
+{{- define "granary.commandResources" -}}
+requests: { cpu: 10m, memory: 64Mi }
+limits: { memory: 256Mi }
+{{- end -}}
+
 {{- define "granary.affinity" -}}
 {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "granary.memberLabels" . | fromYaml)) -}}
 {{- $affinity := deepCopy .Values.affinity -}}
@@ -138,7 +144,7 @@ generates it. `helm template` does not: it takes every release for a new one, an
 {{- define "granary.peerSecret" -}}
 {{- if .Values.tls.peer.existingSecret -}}
   {{- .Values.tls.peer.existingSecret -}}
-{{- else if eq .Values.engine "raft" -}}
+{{- else if and (eq .Values.engine "raft") (not (include "granary.clusterSecret" .)) -}}
   {{- $secret := include "granary.generatedPeerSecret" . -}}
   {{- $namespace := .Release.Namespace -}}
   {{- $set := lookup "apps/v1" "StatefulSet" $namespace (include "granary.name" .) -}}

@@ -42,6 +42,9 @@ spec:
           valueFrom: { fieldRef: { fieldPath: metadata.name } }
         - name: POD_IP
           valueFrom: { fieldRef: { fieldPath: status.podIP } }
+        # An image without this setting would refuse the flag, but ignores the variable.
+        - name: GRANARY_EXTRA_HOST_NAMES
+          value: {{ include "granary.hostNames" . | quote }}
         {{- if eq .Values.engine "raft" }}
         - name: ETCD_INITIAL_CLUSTER
           valueFrom: { configMapKeyRef: { name: {{ $name }}-cluster, key: initialCluster } }
@@ -112,6 +115,9 @@ spec:
         {{- if .Values.tls.client.existingSecret }}
         - { name: client-tls, mountPath: /etc/granary/client-tls, readOnly: true }
         {{- end }}
+        {{- if include "granary.clusterSecret" . }}
+        - { name: cluster-secret, mountPath: /etc/granary/cluster-secret, readOnly: true }
+        {{- end }}
         {{- if $peerSecret }}
         - { name: peer-tls, mountPath: /etc/granary/peer-tls, readOnly: true }
         {{- end }}
@@ -134,6 +140,9 @@ spec:
     {{- end }}
     {{- with .Values.tls.client.existingSecret }}
     - { name: client-tls, secret: { secretName: {{ quote . }} } }
+    {{- end }}
+    {{- if include "granary.clusterSecret" . }}
+    - { name: cluster-secret, secret: {{ include "granary.clusterSecretSource" . }} }
     {{- end }}
     {{- with $peerSecret }}
     - { name: peer-tls, secret: { secretName: {{ quote . }} } }

@@ -22,7 +22,8 @@ https://{store}.{{ . }}:{{ $.Values.storeRouting.port | default 2379 | int }}
 {{/* Refuses declarations that the server would refuse later, and the removal of read replicas that may hold data. */}}
 {{- define "granary.checkStores" -}}
 {{- $readHosts := include "granary.readHosts" . | int -}}
-{{- $verifiesClients := .Values.tls.client.clientCertAuth -}}
+{{- $verifiesClients := include "granary.verifiesClients" . -}}
+{{- $namesClients := .Values.tls.client.clientCertAuth -}}
 {{- $storeUrl := include "granary.storeUrl" . -}}
 {{- $selectsByName := or $storeUrl (has "advertise-store-urls" (include "granary.extraFlags" . | fromJsonArray)) -}}
 {{- if and $storeUrl (or (ne .Values.engine "raft") (not .Values.tls.client.existingSecret)) -}}
@@ -47,11 +48,11 @@ https://{store}.{{ . }}:{{ $.Values.storeRouting.port | default 2379 | int }}
     {{- fail (printf "stores.%s.replicas exceeds the number of members that host stores" $name) -}}
   {{- else if and (or $.Values.auth.enabled $verifiesClients) (not .allowClients) (not .rootPassword) (not .trustedCa) -}}
     {{- fail (printf "stores.%s would be open to all clients: set its trustedCa, rootPassword or allowClients, which may be [\"*\"]" $name) -}}
-  {{- else if and (without (.allowClients | default list) "*") (not $verifiesClients) (not .trustedCa) -}}
+  {{- else if and (without (.allowClients | default list) "*") (not $namesClients) (not .trustedCa) -}}
     {{- fail (printf "stores.%s.allowClients needs tls.client.clientCertAuth, or its trustedCa" $name) -}}
   {{- else if and $selectsByName .clientsFrom (not .rootPassword) (not .trustedCa) (has "*" (.allowClients | default (list "*"))) -}}
     {{- fail (printf "stores.%s.clientsFrom covers only its port, but --advertise-store-urls also serves it on 2379: set its rootPassword or allowClients" $name) -}}
-  {{- else if and $verifiesClients (not $.Values.auth.clientCertSecret) -}}
+  {{- else if and $namesClients (not $.Values.auth.clientCertSecret) -}}
     {{- fail "stores with tls.client.clientCertAuth needs auth.clientCertSecret, a client certificate for the Jobs that create them" -}}
   {{- end -}}
   {{- $_ := set $owners $port $name -}}

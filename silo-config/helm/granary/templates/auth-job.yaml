@@ -1,5 +1,6 @@
 {{- if .Values.auth.enabled -}}
 {{- $tls := .Values.tls.client -}}
+{{- $usesSecret := include "granary.clientsUseSecret" . -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -24,6 +25,19 @@ spec:
     spec:
       restartPolicy: Never
       {{- include "granary.podSettings" . | nindent 6 }}
+      {{- if $usesSecret }}
+      # curl needs a certificate instead of the secret.
+      initContainers:
+        - name: write-certificate
+          image: {{ include "granary.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args: [certificate, /etc/granary/client/files, {{ include "granary.clusterSecretFlag" . }}]
+          resources: {{- include "granary.commandResources" . | nindent 12 }}
+          securityContext: {{ toJson .Values.securityContext }}
+          volumeMounts:
+            - { name: cluster-secret, mountPath: /etc/granary/cluster-secret, readOnly: true }
+            - { name: client, mountPath: /etc/granary/client }
+      {{- end }}
       containers:
         - name: enable-auth
           image: {{ printf "%s:%s" .Values.auth.image.repository .Values.auth.image.tag | quote }}
@@ -38,7 +52,11 @@ spec:
             - name: RULE_CALLS
               value: {{ include "granary.literal" . }}
             {{- end }}
-            {{- if $tls.existingSecret }}
+            {{- if $usesSecret }}
+            - { name: CA_FILE, value: /etc/granary/client/files/ca.pem }
+            - { name: CERT_FILE, value: /etc/granary/client/files/cert.pem }
+            - { name: KEY_FILE, value: /etc/granary/client/files/key.pem }
+            {{- else if $tls.existingSecret }}
             - { name: CA_FILE, value: /etc/granary/ca/ca.crt }
             {{- end }}
             {{- if $tls.clientCertAuth }}
@@ -47,7 +65,13 @@ spec:
             {{- end }}
           resources: {{ toJson .Values.auth.resources }}
           securityContext: {{ toJson .Values.securityContext }}
-      {{- if $tls.existingSecret }}
+      {{- if $usesSecret }}
+          volumeMounts:
+            - { name: client, mountPath: /etc/granary/client, readOnly: true }
+      volumes:
+        - { name: cluster-secret, secret: {{ include "granary.clusterSecretSource" . }} }
+        - { name: client, emptyDir: { medium: Memory } }
+      {{- else if $tls.existingSecret }}
           volumeMounts:
             - { name: ca, mountPath: /etc/granary/ca, readOnly: true }
             {{- if $tls.clientCertAuth }}

@@ -1,5 +1,7 @@
 {{- include "granary.checkValues" . -}}
 {{- include "granary.checkChanges" . -}}
+{{- include "granary.checkSecretChange" . -}}
+{{- include "granary.checkClosed" . -}}
 {{- include "granary.checkRollout" . -}}
 {{- $name := include "granary.name" . -}}
 # What the volumes belong to, which upgrades are checked against. Like the volumes, it outlives the release.

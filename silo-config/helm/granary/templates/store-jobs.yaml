@@ -1,5 +1,6 @@
 {{- $tls := .Values.tls.client -}}
 {{- $auth := .Values.auth -}}
+{{- $usesSecret := include "granary.clientsUseSecret" . -}}
 {{- $hosts := add .Values.replicas (include "granary.readHosts" .) -}}
 {{- range $name, $store := .Values.stores }}
 {{- $secrets := dict }}
@@ -8,6 +9,9 @@
 {{- end }}
 {{- if $tls.clientCertAuth }}
   {{- $_ := set $secrets "client" (dict "secretName" $auth.clientCertSecret) }}
+{{- end }}
+{{- if $usesSecret }}
+  {{- $_ := set $secrets "cluster-secret" (include "granary.clusterSecretSource" $ | fromJson) }}
 {{- end }}
 {{- range $volume, $password := dict "root" $auth "store-root" .rootPassword }}
   {{- if ($password).existingSecret }}
@@ -86,6 +90,9 @@ spec:
             - --user=root
             - --password-file=/etc/granary/root/password
             {{- end }}
+            {{- if $usesSecret }}
+            - {{ include "granary.clusterSecretFlag" $ }}
+            {{- end }}
             {{- if $tls.clientCertAuth }}
             - --cert=/etc/granary/client/tls.crt
             - --key=/etc/granary/client/tls.key
@@ -96,9 +103,7 @@ spec:
             - { name: SSL_CERT_FILE, value: /etc/granary/ca/ca.crt }
             - { name: SSL_CERT_DIR, value: /etc/ssl/certs }
           {{- end }}
-          resources:
-            requests: { cpu: 10m, memory: 64Mi }
-            limits: { memory: 256Mi }
+          resources: {{- include "granary.commandResources" $ | nindent 12 }}
           securityContext: {{ toJson $.Values.securityContext }}
           volumeMounts:
             - { name: tmp, mountPath: /tmp }
