@@ -5,13 +5,17 @@ name: one
 engine: postgres
 postgres: postgresql://granary:change-me@db-1.example,db-2.example/granary?sslmode=verify-full
 data-dir: /var/lib/granary
-listen-client-urls: http://0.0.0.0:2379
-advertise-client-urls: http://granary-1.example:2379
+listen-client-urls: https://0.0.0.0:2379
+advertise-client-urls: https://granary-1.example:2379
 
 # The peer address. Only the other members should be able to reach it.
 listen-peer-urls: https://0.0.0.0:2380
 initial-advertise-peer-urls: https://granary-1.example:2380
-peer-auto-tls: true
+
+# Mutual TLS for the client and peer ports. Every member needs the same file: openssl rand -hex 32 > secret
+secret-file: /etc/granary/secret
+# Health and metrics, which need no secret.
+listen-metrics-urls: http://0.0.0.0:2381
 
 quota-backend-bytes: 8GiB
 log-format: json

@@ -1,6 +1,6 @@
 # One production server: granary --config-file silo-config/single.yml
-# It accepts only local clients. For remote clients, set both URLs to a reachable address, with https:// and a certificate (cert-file and key-file under
-# client-transport-security), and enable authentication. Put the data directory on a disk with low fsync latency.
+# It accepts only local clients. For remote clients, set both URLs to a reachable address, and secret-file to a file with the output of
+# `openssl rand -hex 32`. Put the data directory on a disk with low fsync latency.
 name: single
 data-dir: /var/lib/granary
 listen-client-urls: http://localhost:2379

@@ -1,7 +1,9 @@
-# Three instances of the shop, each with a replica of its store. Push the image, name the backup's bucket, set image: below, and apply this file:
+# Three instances of the shop, each with a replica of its store. Push the image, create the two Secrets, set image: below, and apply this file:
 #   dotnet publish samples/Shop -r linux-x64 -t:PublishContainer -p:ContainerRegistry=YOUR_REGISTRY
+#   kubectl create secret generic shop-secret --from-literal=secret="$(openssl rand -hex 32)"
 #   kubectl create secret generic shop-backup --from-literal=Granary__BackupUrl=s3://YOUR_BUCKET/shop \
 #     --from-literal=AWS_REGION=... --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=...
+# Instances with and without the secret cannot connect. If the running pods have none, apply this file and delete them all at once.
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,7 +25,7 @@ spec:
   ports:
     - { name: peer, port: 2380 }
 ---
-# The ports of the store and of the silo do not authenticate, so only the shop's pods may reach them.
+# The secret closes the ports of the store and of the silo. In addition, only the shop's pods may reach them.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -90,7 +92,7 @@ spec:
             - { name: Granary__InitialCluster__0, value: "shop-0=https://shop-0.shop-peers:2380" }
             - { name: Granary__InitialCluster__1, value: "shop-1=https://shop-1.shop-peers:2380" }
             - { name: Granary__InitialCluster__2, value: "shop-2=https://shop-2.shop-peers:2380" }
-            - { name: Granary__PeerAutoTls, value: "true" }
+            - { name: Granary__SecretFile, value: "/etc/granary/secret" }
             - { name: Granary__ListenMetricsUrls, value: "http://[::]:2381" }
             # The shop has no Orleans clients.
             - { name: Orleans__Endpoints__GatewayPort, value: "0" }
@@ -108,6 +110,9 @@ spec:
             requests: { cpu: 500m, memory: 512Mi }
           volumeMounts:
             - { name: data, mountPath: /data }
+            - { name: secret, mountPath: /etc/granary, readOnly: true }
+      volumes:
+        - { name: secret, secret: { secretName: shop-secret } }
   volumeClaimTemplates:
     - metadata:
         name: data

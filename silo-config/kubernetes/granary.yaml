@@ -1,7 +1,10 @@
-# A cluster of three members with its log in an existing PostgreSQL database. First create the secret with the connection string:
+# A cluster of three members with its log in an existing PostgreSQL database. First create the Secrets with the connection string and the cluster secret:
 #   kubectl create secret generic granary-postgres --from-literal=connection='postgresql://granary:PASSWORD@db/granary'
+#   kubectl create secret generic granary-secret --from-literal=secret="$(openssl rand -hex 32)"
 #   kubectl apply -f silo-config/kubernetes/granary.yaml
-# Clients use granary.NAMESPACE.svc:2379. Build the image from silo-config/container/Dockerfile, push it to your registry, and set image: below.
+# Clients use https://granary.NAMESPACE.svc:2379 with that secret, or with the files of `granary certificate`: see docs/operations/security.md.
+# Members with and without the secret cannot connect. If the running pods have none, apply this file and delete them all at once.
+# Build the image from silo-config/container/Dockerfile, push it to your registry, and set image: below.
 # To upgrade, take a snapshot and apply the new image. The pods are replaced one at a time.
 apiVersion: v1
 kind: Service
@@ -38,6 +41,7 @@ spec:
   ingress:
     - ports:
         - { port: 2379 }
+        - { port: 2381 }
     - from:
         - podSelector:
             matchLabels: { app: granary }
@@ -68,7 +72,7 @@ spec:
       labels: { app: granary }
       annotations:
         prometheus.io/scrape: "true"
-        prometheus.io/port: "2379"
+        prometheus.io/port: "2381"
     spec:
       terminationGracePeriodSeconds: 25
       securityContext:
@@ -101,28 +105,32 @@ spec:
             - --name=$(POD_NAME)
             - --data-dir=/data
             # [::] accepts IPv4 and IPv6. Granary adds the brackets if POD_IP is an IPv6 address.
-            - --listen-client-urls=http://[::]:2379
-            - --advertise-client-urls=http://$(POD_NAME).granary-peers.$(POD_NAMESPACE).svc:2379
+            - --listen-client-urls=https://[::]:2379
+            - --advertise-client-urls=https://$(POD_NAME).granary-peers.$(POD_NAMESPACE).svc:2379
+            - --extra-host-names=granary,granary.$(POD_NAMESPACE).svc,granary.$(POD_NAMESPACE).svc.cluster.local
             - --listen-peer-urls=https://[::]:2380
             - --initial-advertise-peer-urls=https://$(POD_IP):2380
-            - --peer-auto-tls
+            - --secret-file=/etc/granary/secret
+            # Probes and Prometheus do not have the secret.
+            - --listen-metrics-urls=http://[::]:2381
             - --log-format=json
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
+            - { name: metrics, containerPort: 2381 }
           # One day: a member waits indefinitely for the database, and copying a large store can take long. A member that cannot start exits.
           startupProbe:
-            httpGet: { path: /livez, port: client }
+            httpGet: { path: /livez, port: metrics }
             failureThreshold: 43200
             periodSeconds: 2
           # The probe performs a real read, which can be slow on a busy machine.
           livenessProbe:
-            httpGet: { path: /livez, port: client }
+            httpGet: { path: /livez, port: metrics }
             failureThreshold: 6
             timeoutSeconds: 8
           # Reads are served even while the CORRUPT alarm is active.
           readinessProbe:
-            httpGet: { path: "/readyz?exclude=data_corruption", port: client }
+            httpGet: { path: "/readyz?exclude=data_corruption", port: metrics }
             periodSeconds: 3
             timeoutSeconds: 3
           resources:
@@ -134,8 +142,10 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
+            - { name: secret, mountPath: /etc/granary, readOnly: true }
       volumes:
         - { name: tmp, emptyDir: {} }
+        - { name: secret, secret: { secretName: granary-secret } }
   # A replica of the data in PostgreSQL. Losing it is safe.
   volumeClaimTemplates:
     - metadata:

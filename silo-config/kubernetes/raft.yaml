@@ -1,6 +1,9 @@
-# A cluster of three members that needs no database:
+# A cluster of three members that needs no database. First create the cluster secret:
+#   kubectl create secret generic granary-secret --from-literal=secret="$(openssl rand -hex 32)"
 #   kubectl apply -f silo-config/kubernetes/raft.yaml
-# Clients use granary.NAMESPACE.svc:2379. Build the image from silo-config/container/Dockerfile, push it to your registry, and set image: below.
+# Clients use https://granary.NAMESPACE.svc:2379 with that secret, or with the files of `granary certificate`: see docs/operations/security.md.
+# Members with and without the secret cannot connect. If the running pods have none, apply this file and delete them all at once.
+# Build the image from silo-config/container/Dockerfile, push it to your registry, and set image: below.
 # To upgrade, take a snapshot and apply the new image. The pods are replaced one at a time.
 # Once the cluster runs, change --initial-cluster-state to existing, so that it is not founded again if all volumes are lost. Then:
 #   if a volume is lost, run etcdctl member remove and member add for that member, and its pod joins;
@@ -40,6 +43,7 @@ spec:
   ingress:
     - ports:
         - { port: 2379 }
+        - { port: 2381 }
     - from:
         - podSelector:
             matchLabels: { app: granary }
@@ -70,7 +74,7 @@ spec:
       labels: { app: granary }
       annotations:
         prometheus.io/scrape: "true"
-        prometheus.io/port: "2379"
+        prometheus.io/port: "2381"
     spec:
       terminationGracePeriodSeconds: 25
       securityContext:
@@ -98,8 +102,9 @@ spec:
             - --name=$(POD_NAME)
             - --data-dir=/data
             # [::] accepts IPv4 and IPv6.
-            - --listen-client-urls=http://[::]:2379
-            - --advertise-client-urls=http://$(POD_NAME).granary-peers.$(POD_NAMESPACE).svc:2379
+            - --listen-client-urls=https://[::]:2379
+            - --advertise-client-urls=https://$(POD_NAME).granary-peers.$(POD_NAMESPACE).svc:2379
+            - --extra-host-names=granary,granary.$(POD_NAMESPACE).svc,granary.$(POD_NAMESPACE).svc.cluster.local
             - --listen-peer-urls=https://[::]:2380
             - --initial-advertise-peer-urls=https://$(POD_NAME).granary-peers.$(POD_NAMESPACE).svc:2380
             - "--initial-cluster=\
@@ -109,24 +114,26 @@ spec:
             - --initial-cluster-state=new
             # A pod with an empty volume founds no cluster while another, which may have the data, is down.
             - --initial-cluster-wait=forever
-            # This encrypts but does not authenticate, so the peer port depends on the network policy above.
-            - --peer-auto-tls
+            - --secret-file=/etc/granary/secret
+            # Probes and Prometheus do not have the secret.
+            - --listen-metrics-urls=http://[::]:2381
             - --log-format=json
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
+            - { name: metrics, containerPort: 2381 }
           # One day: a member waits indefinitely for a majority, and copying a large store can take long. A member that cannot start exits.
           startupProbe:
-            httpGet: { path: /livez, port: client }
+            httpGet: { path: /livez, port: metrics }
             failureThreshold: 43200
             periodSeconds: 2
-          # The peer port, because the client port is closed while a member loads a snapshot.
+          # The peer port, because the other ports are closed while a member loads a snapshot.
           livenessProbe:
             tcpSocket: { port: peer }
             failureThreshold: 6
           # Reads are served even while the CORRUPT alarm is active.
           readinessProbe:
-            httpGet: { path: "/readyz?exclude=data_corruption", port: client }
+            httpGet: { path: "/readyz?exclude=data_corruption", port: metrics }
             periodSeconds: 3
             timeoutSeconds: 3
           resources:
@@ -138,8 +145,10 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
+            - { name: secret, mountPath: /etc/granary, readOnly: true }
       volumes:
         - { name: tmp, emptyDir: {} }
+        - { name: secret, secret: { secretName: granary-secret } }
   # The member's votes, log and replica.
   volumeClaimTemplates:
     - metadata:

@@ -1,3 +1,5 @@
+using System.Text.Json.Nodes;
+
 namespace Granary.Samples.Tests;
 
 [Trait(Tier.Name, Tier.Full)]
@@ -109,6 +111,23 @@ public sealed class JobServerTests : SampleTest
 
             Directory.Delete(directory, recursive: true);
         }
+    }
+
+    [Fact]
+    public async Task The_launch_profile_opens_a_client_port()
+    {
+        var file = Path.Combine(Repository.Root, "samples", "JobServer", "Properties", "launchSettings.json");
+        var variables = JsonNode.Parse(await File.ReadAllTextAsync(file, Cancellation))!["profiles"]![0]!["environmentVariables"]!;
+
+        // In memory, the store takes a free port instead of 2379.
+        await using var sample = Sample.Run(
+            "JobServer", "http://localhost", "--Granary:Engine=memory", $"--environment={variables["DOTNET_ENVIRONMENT"]}");
+
+        await Eventually.Holds(
+            "the log names the client URL",
+            () => Task.FromResult(sample.Lines.Any(static line => line.Contains("serving client requests", StringComparison.Ordinal))),
+            Extended,
+            Cancellation);
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 extern alias shop;
 
 using System.Net;
+using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using Microsoft.AspNetCore.Mvc.Testing;
 
@@ -54,18 +55,21 @@ public sealed class ShopTests : SampleTest
     {
         await using var scratch = Server.NotStarted(Product.Granary);
         var manifest = await File.ReadAllTextAsync($"{Folder}/statefulset.yaml", Cancellation);
+        await File.WriteAllTextAsync($"{scratch.Home}/secret", RandomNumberGenerator.GetHexString(64), Cancellation);
         Dictionary<string, int> ports = [];
         await using Sample first = Start("shop-0"), second = Start("shop-1"), third = Start("shop-2");
 
         await Task.WhenAll(first.Get("health", Cancellation), second.Get("health", Cancellation), third.Get("health", Cancellation));
 
         await Buy(first.Http, third.Http);
+        var stranger = await Tool.Granary(Cancellation, "status", "--endpoint", OnLoopback("shop-0.shop-peers:2379"));
+        Assert.Contains("--secret-file", stranger.Error, StringComparison.Ordinal);
 
         // Each port of each pod becomes a port on loopback.
         Sample Start(string pod)
         {
             var own = manifest.Replace("$(Granary__Name)", pod).Replace("[::]", $"{pod}.shop-peers");
-            own = own.Replace("/data", $"{scratch.Home}/{pod}");
+            own = own.Replace("/data", $"{scratch.Home}/{pod}").Replace("/etc/granary", scratch.Home);
             own = Regex.Replace(own, @"shop-\d\.shop-peers:\d+", address => OnLoopback(address.Value));
             var settings = Regex.Matches(own, @"name: (Granary__\w+), value: ""(.*)""")
                 .Select(static setting => $"--{setting.Groups[1].Value.Replace("__", ":")}={setting.Groups[2]}");
