@@ -15,8 +15,7 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
 
     private const string Overview = """
         Granary is a strongly consistent key-value store that speaks the etcd v3 API.
-        Usage: granary [COMMAND] [FLAGS]
-        Commands:
+        Usage: granary [COMMAND] [FLAGS], where COMMAND is one of:
           serve       Run a server (the default)
           status      Show the health of a running server
           top         Show size and load by prefix
@@ -29,6 +28,8 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           import      Copy the data of a running etcd
           check       Verify a data directory offline
           whoami      Show the identity and roles of a token
+          certificate Write a client certificate from a cluster's secret
+          proxy       Reach a server with a cluster secret through a local port
           completion  Print a shell completion script
           version     Print the version
           help        Show the flags of a command: granary help serve
@@ -36,7 +37,6 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           granary --data-dir data                              Serve on localhost:2379
           granary snapshot restore backup.db --data-dir data   Restore a snapshot
           granary status --endpoints node1:2379,node2:2379     Check two servers
-        Common server flags: --data-dir, --config-file, --engine, --listen-client-urls
         Read and write keys with etcdctl or any other etcd client.
         """;
 
