@@ -70,6 +70,14 @@ public interface IRecordLog : IDisposable
     /// <summary>Reports that the records up to this index will never be read again. Any thread may call it.</summary>
     void Recycle(long throughIndex);
 
+    /// <summary>Prepares the records so far to leave no trace in the log's files once they are recycled. Any thread may call it.</summary>
+    /// <returns>The last of these records; 0 if the log has no files.</returns>
+    /// <exception cref="IOException">There is no disk space for that.</exception>
+    Task<long> BeginErasure() => Task.FromResult(0L);
+
+    /// <summary>Whether the log has released the records up to an index. Any thread may ask.</summary>
+    bool HasRecycled(long throughIndex) => true;
+
     /// <summary>Closes the log cleanly.</summary>
     void Close();
 }

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Log.Segments;
 
 /// <summary>
-/// A log of records in segment files. A single writer stages records and makes them all durable with one flush. <see cref="Recycle"/> and
+/// A log of records in segment files. A single writer stages records and makes them all durable with one flush. Recycling, erasure and
 /// the properties are thread-safe; all other members must be used by one thread at a time.
 /// </summary>
 /// <remarks>
@@ -22,6 +22,9 @@ public sealed partial class SegmentLog : IRecordLog
 
     // Held during the file operations of Recycle, so that segments are removed oldest first.
     private readonly Lock _recycling = new();
+
+    // Held while the writer stages a group or writes, so that an erasure can start a segment in an idle log. Taken after the other lock.
+    private readonly Lock _appending = new();
 
     // The first write or flush that failed. The failure is permanent, because the state that it left on disk is unknown.
     private Exception? _failure;
@@ -102,6 +105,7 @@ public sealed partial class SegmentLog : IRecordLog
     public bool HasSpaceFor(int maxBytes)
     {
         RequireRecordSize(maxBytes);
+        using var appending = _appending.EnterScope();
         return _failure is null && !_disposed && (StagedHasSpaceFor(maxBytes) || _spares.CanTake);
     }
 
@@ -118,6 +122,7 @@ public sealed partial class SegmentLog : IRecordLog
         RequireUsable();
         RequireNoOpenRecord();
         RequireRecordSize(maxBytes);
+        using var appending = _appending.EnterScope();
         if (!StagedHasSpaceFor(maxBytes))
         {
             _buffer.BeginGroup(_spares.Take(), SegmentLogOptions.SpaceInEmptySegment(_options.SegmentBytes));
@@ -148,6 +153,7 @@ public sealed partial class SegmentLog : IRecordLog
     {
         RequireUsable();
         RequireNoOpenRecord();
+        using var appending = _appending.EnterScope();
         try
         {
             foreach (var group in _buffer.Groups)
@@ -161,6 +167,7 @@ public sealed partial class SegmentLog : IRecordLog
         }
 
         _buffer.Clear();
+        RotateIfRequested();
     }
 
     /// <summary>
@@ -178,7 +185,7 @@ public sealed partial class SegmentLog : IRecordLog
             {
                 try
                 {
-                    if (!_spares.Recycle(oldest))
+                    if (!_spares.Recycle(oldest, isErased: oldest.FirstIndex <= Volatile.Read(ref _erasedThrough)))
                     {
                         return;
                     }
@@ -203,6 +210,7 @@ public sealed partial class SegmentLog : IRecordLog
         Flush();
         try
         {
+            using var appending = _appending.EnterScope();
             _writer.MarkCleanShutdown();
         }
         catch (Exception e)
@@ -226,6 +234,7 @@ public sealed partial class SegmentLog : IRecordLog
             _disposed = true;
         }
 
+        CancelRotation();
         _spares.Dispose();
         foreach (var group in _buffer.Groups)
         {

@@ -22,6 +22,9 @@ internal sealed class SegmentWriter(Guid logId, SegmentLogOptions options, ILogF
     /// <inheritdoc cref="SegmentLog.LastIndex"/>
     public long LastIndex => Volatile.Read(ref _lastIndex);
 
+    /// <summary>The size of the current segment.</summary>
+    public long CurrentBytes => _currentBytes;
+
     /// <summary>The space for groups in the current segment. Space is always reserved for the clean shutdown marker.</summary>
     public long FreeBytes => _currentBytes - _tailOffset - GroupHeader.Bytes;
 
@@ -88,6 +91,7 @@ internal sealed class SegmentWriter(Guid logId, SegmentLogOptions options, ILogF
         _schedule.BeginSegment();
         _currentBytes = segment.Bytes;
         _tailOffset = SegmentHeader.Bytes;
+        _endsWithShutdownMarker = false;
         segments.Add(segment);
     }
 

@@ -18,7 +18,7 @@ internal sealed partial class SpareSegments : IDisposable
 
     // Guards the fields below; pulsed at every change of them. No file is touched while it is held.
     private readonly object _changed = new();
-    private readonly Queue<SpareSegment> _ready = new();
+    private readonly List<SpareSegment> _ready = [];
     private int _lastNumber;
     private bool _isWanted;
     private bool _stopping;
@@ -90,7 +90,7 @@ internal sealed partial class SpareSegments : IDisposable
             }
 
             _isAwaited = false;
-            if (!_ready.TryDequeue(out var spare))
+            if (TakeReady(static _ => true) is not { } spare)
             {
                 throw new LogFullException(_options.Directory, _failure);
             }
@@ -100,10 +100,36 @@ internal sealed partial class SpareSegments : IDisposable
         }
     }
 
+    /// <summary>Fills the spares that hold old records with zeros. No segment may be recycled meanwhile.</summary>
+    /// <exception cref="IOException">A spare could neither be overwritten nor deleted.</exception>
+    public void ZeroAll()
+    {
+        while (TakeReady(static spare => !spare.IsZeroed) is { } spare)
+        {
+            AddZeroed(spare);
+        }
+    }
+
+    /// <summary>Takes a spare that holds only zeros, or creates one: of the given size, or a small one on a nearly full disk.</summary>
+    /// <exception cref="IOException">There is no disk space for it, or the disk failed.</exception>
+    public SpareSegment TakeZeroed(long bytes)
+    {
+        try
+        {
+            return TakeReady(static spare => spare.IsZeroed) ?? Make(bytes);
+        }
+        catch (IOException) when (_options.FirstSegmentBytes < bytes)
+        {
+            return Make(_options.FirstSegmentBytes.Value);
+        }
+    }
+
     /// <summary>Makes a segment that is no longer needed a spare, or deletes it when there are enough.</summary>
+    /// <param name="segment">The segment.</param>
+    /// <param name="isErased">Whether its records must not remain in the spare.</param>
     /// <returns>Whether the segment is gone; when it could be neither renamed nor deleted, it stays and nothing is lost.</returns>
     /// <exception cref="IOException">The directory could not be flushed.</exception>
-    public bool Recycle(SegmentFile segment)
+    public bool Recycle(SegmentFile segment, bool isErased)
     {
         SpareSegment? spare = null;
         try
@@ -131,7 +157,8 @@ internal sealed partial class SpareSegments : IDisposable
         _files.SyncDirectory(_options.Directory);
         if (spare is not null)
         {
-            Add(spare);
+            Action<SpareSegment> add = isErased ? AddZeroed : Add;
+            add(spare);
             return true;
         }
 
@@ -153,7 +180,7 @@ internal sealed partial class SpareSegments : IDisposable
         }
 
         _preparing.Join();
-        while (_ready.TryDequeue(out var spare))
+        while (TakeReady(static _ => true) is { } spare)
         {
             spare.File.Dispose();
         }
@@ -176,7 +203,7 @@ internal sealed partial class SpareSegments : IDisposable
             var file = _files.Open(path);
             if (file.Length == _options.SegmentBytes && _ready.Count < _options.MaxSpareSegments)
             {
-                _ready.Enqueue(new SpareSegment(file, path));
+                _ready.Add(new SpareSegment(file, path));
                 continue;
             }
 
@@ -235,7 +262,7 @@ internal sealed partial class SpareSegments : IDisposable
                 _files.SyncDirectory(_options.Directory);
             }
 
-            return new SpareSegment(file, path);
+            return new SpareSegment(file, path, IsZeroed: true);
         }
         catch
         {
@@ -292,11 +319,44 @@ internal sealed partial class SpareSegments : IDisposable
         }
     }
 
+    private SpareSegment? TakeReady(Predicate<SpareSegment> isSuitable)
+    {
+        lock (_changed)
+        {
+            var spare = _ready.Find(isSuitable);
+            if (spare is not null)
+            {
+                _ready.Remove(spare);
+                Monitor.PulseAll(_changed);
+            }
+
+            return spare;
+        }
+    }
+
+    // The file is overwritten and not replaced, because a nearly full disk would have no space for another.
+    private void AddZeroed(SpareSegment spare)
+    {
+        try
+        {
+            FillWithZeros(spare.File, spare.File.Length);
+            spare.File.Flush();
+        }
+        catch (IOException)
+        {
+            spare.File.Dispose();
+            _files.Delete(spare.Path);
+            return;
+        }
+
+        Add(spare with { IsZeroed = true });
+    }
+
     private void Add(SpareSegment spare)
     {
         lock (_changed)
         {
-            _ready.Enqueue(spare);
+            _ready.Add(spare);
             Monitor.PulseAll(_changed);
         }
     }
