@@ -3,6 +3,7 @@ using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
+using Granary.Storage.Stores.Memory;
 using ZstdSharp;
 
 namespace Granary.Storage.Copies;
@@ -29,6 +30,15 @@ public static class ReplicaCopy
     {
         using var snapshot = store.Snapshot();
         return ReplicaState.IsUnfinished(snapshot) ? null : ReplicaState.Load(snapshot);
+    }
+
+    /// <summary>How far the history in a copy was removed, given its last chunk.</summary>
+    /// <exception cref="InvalidDataException">The chunk is malformed.</exception>
+    public static CompactionProgress CompactionOf(byte[] lastChunk)
+    {
+        using var store = new MemoryStore();
+        Fill(store, [lastChunk]);
+        return CompactionProgress.Of(store);
     }
 
     /// <summary>The chunks of a state, read lazily.</summary>

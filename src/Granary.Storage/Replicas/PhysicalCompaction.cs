@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
 using System.Diagnostics;
+using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
 using Granary.Storage.Replicas.Applying;
 using Granary.Storage.Replicas.Versions;
@@ -29,10 +29,10 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
     // The content to which the progress belongs.
     private StoreContent _content = replica.Content;
 
-    private static ReadOnlySpan<byte> DoneKey => "compacted"u8;
+    private CompactionProgress _progress = CompactionProgress.Of(replica.Store);
 
     /// <summary>The revision up to which everything unreadable is gone; -1 before the first compaction.</summary>
-    public long DoneRevision { get; private set; } = ReadDone(replica);
+    public long DoneRevision => _progress.DoneRevision;
 
     public bool IsDone => _content == replica.Content && DoneRevision >= replica.State.CompactedRevision;
 
@@ -44,7 +44,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         using var view = replica.View(out var content);
         if (content != _content)
         {
-            (DoneRevision, _position, _content) = (ReadDone(view.Snapshot), default, content);
+            (_progress, _position, _content) = (CompactionProgress.Of(view.Snapshot), default, content);
         }
 
         target = Math.Min(target, view.CompactedRevision);
@@ -70,6 +70,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         StoredEvent? last = null;
         var count = 0;
         var removed = 0;
+        var leavesBytes = false;
         foreach (var @event in view.Events(_position, target))
         {
             if (count++ == eventsPerStep)
@@ -92,7 +93,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
 
             // The previous compaction kept the events of its own revision, and has counted them.
             removed += @event.PreviousModRevision != 0 && @event.Revision > DoneRevision ? 1 : 0;
-
+            leavesBytes = leavesBytes || LeavesBytesToErase(@event);
             last = @event;
         }
 
@@ -109,11 +110,10 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
             batch.DeleteRange(Family.Events, StoredEvent.Key(start, 0), StoredEvent.Key(end, 0));
         }
 
-        if (done)
+        var progress = new CompactionProgress(done ? target : DoneRevision, leavesBytes ? target : _progress.RemovalRevision);
+        if (progress != _progress)
         {
-            var value = new byte[8];
-            BinaryPrimitives.WriteInt64BigEndian(value, target);
-            batch.Put(Family.Meta, DoneKey, value);
+            progress.Store(batch);
         }
 
         if (!replica.TryWrite(batch, content))
@@ -121,12 +121,11 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
             return false;
         }
 
-        _position = position;
+        (_position, _progress) = (position, progress);
         replica.Metrics.Compacted.Add(removed);
         replica.Metrics.CompactionStep.Record(Stopwatch.GetElapsedTime(stepStart).TotalMilliseconds);
         if (done)
         {
-            DoneRevision = target;
             replica.Metrics.Compaction.Record(Stopwatch.GetElapsedTime(_start).TotalMilliseconds);
             _start = 0;
         }
@@ -153,6 +152,11 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         }
     }
 
+    // The previous compaction has removed the versions that its own revision superseded, but has kept the keys of its deletions.
+    private bool LeavesBytesToErase(in StoredEvent @event) =>
+        (@event.IsDelete || (@event.PreviousModRevision != 0 && @event.Revision > DoneRevision))
+        && !OrleansKeys.IsHeartbeat(@event.ChangedKey.Span);
+
     // RocksDB finds a replaced large value only when it rewrites the table file that refers to it. Those files can be too small ever to
     // be due. With the history reclaimed, what the files hold beyond the data is such garbage.
     private bool IsLatestWorthRewriting()
@@ -167,13 +171,4 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         using var snapshot = replica.Store.Snapshot();
         return garbageBytes > snapshot.Chunks(Family.Latest).Sum(static file => file.Bytes) / 4;
     }
-
-    private static long ReadDone(Replica replica)
-    {
-        using var snapshot = replica.Store.Snapshot();
-        return ReadDone(snapshot);
-    }
-
-    private static long ReadDone(IStoreSnapshot snapshot) =>
-        (long?)snapshot.Read(Family.Meta, DoneKey, 0, static (value, _) => (object)BinaryPrimitives.ReadInt64BigEndian(value)) ?? -1;
 }

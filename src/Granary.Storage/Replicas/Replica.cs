@@ -309,27 +309,13 @@ public sealed class Replica : IDisposable
     }
 
     /// <summary>Reclaims the disk space of deleted entries in some families, concurrently with requests. Slow.</summary>
-    /// <remarks>With all families it is a defragmentation, which leaves no garbage.</remarks>
-    public void Reclaim(params ReadOnlySpan<Family> families)
-    {
-        Metrics.RunningReclaims.Add(1);
-        var start = Stopwatch.GetTimestamp();
-        try
-        {
-            // Data that the current view still pins would not be reclaimed.
-            _store.CatchUp();
-            Refresh();
-            foreach (var family in families)
-            {
-                _store.Reclaim(family, isThorough: families.Length == Families.All.Length);
-            }
-        }
-        finally
-        {
-            Metrics.RunningReclaims.Add(-1);
-            Metrics.Reclaim.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
-        }
-    }
+    /// <remarks>With all families it leaves no garbage that is unpinned.</remarks>
+    public void Reclaim(params Family[] families) => RewriteFiles(
+        () => Array.ForEach(families, family => _store.Reclaim(family, isThorough: families.Length == Families.All.Length)));
+
+    /// <summary>Removes all that was deleted from the store's files, concurrently with requests. It waits for older views. Slow.</summary>
+    /// <exception cref="IOException">Some of it may remain; the data is unchanged.</exception>
+    public void Erase(CancellationToken cancellationToken) => RewriteFiles(() => _store.Erase(cancellationToken));
 
     /// <summary>Flushes the state to stable storage, and returns an applied index that is guaranteed to be durable.</summary>
     /// <exception cref="StoreFullException">The disk is full.</exception>
@@ -373,6 +359,24 @@ public sealed class Replica : IDisposable
             }
 
             return !content.IsDiscarded;
+        }
+    }
+
+    private void RewriteFiles(Action rewrite)
+    {
+        Metrics.RunningReclaims.Add(1);
+        var start = Stopwatch.GetTimestamp();
+        try
+        {
+            // Data that the current view still pins would not be reclaimed.
+            _store.CatchUp();
+            Refresh();
+            rewrite();
+        }
+        finally
+        {
+            Metrics.RunningReclaims.Add(-1);
+            Metrics.Reclaim.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
         }
     }
 

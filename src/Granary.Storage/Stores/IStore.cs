@@ -38,6 +38,17 @@ public interface IStore : IDisposable
     /// <exception cref="IOException">Not all of the space could be reclaimed; the data is unchanged.</exception>
     void Reclaim(Family family, bool isThorough = false);
 
+    /// <summary>Removes all that was deleted or overwritten from the store's files. Slow, but does not block readers or writers.</summary>
+    /// <remarks>It waits until the snapshots from before the last write have been disposed of.</remarks>
+    /// <exception cref="IOException">Some of it may remain; the data is unchanged.</exception>
+    void Erase(CancellationToken cancellationToken)
+    {
+        foreach (var family in Families.All)
+        {
+            Reclaim(family, isThorough: true);
+        }
+    }
+
     /// <summary>The store's size in bytes, with the garbage that it has not found yet; at least <see cref="MinSizeBytes"/>.</summary>
     long SizeBytes { get; }
 

@@ -33,9 +33,8 @@ internal readonly record struct BlobFiles(long Count, long Bytes, long GarbageBy
     /// <summary>Whether a garbage collection is worth its cost on a disk that is nearly full.</summary>
     public bool HasNoticeableGarbage => GarbageBytes > (LiveBytes + TableBytes) / 8;
 
-    /// <summary>The free space that a step needs. RocksDB replaces the table files in parts.</summary>
-    public long SpaceToRewrite(long files) =>
-        Math.Min(LiveBytes, files * MaxFileBytes) + Math.Min(TableBytes, RocksSetup.MaxCompactionBytes + RocksSetup.TableFileBytes);
+    /// <summary>The free space that a step needs.</summary>
+    public long SpaceToRewrite(long files) => Math.Min(LiveBytes, files * MaxFileBytes) + RocksStore.SpaceToRewrite(TableBytes);
 
     /// <summary>Whether a garbage collection would free at least half of what it rewrites, or merge many files.</summary>
     public bool IsWasteful(long minGarbageBytes) =>

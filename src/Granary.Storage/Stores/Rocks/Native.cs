@@ -50,6 +50,15 @@ internal static unsafe partial class Native
     public static partial int rocksdb_property_int_cf(nint database, nint family, byte* name, ulong* value);
 
     [LibraryImport(Library)]
+    public static partial byte* rocksdb_property_value_cf(nint database, nint family, byte* name);
+
+    [LibraryImport(Library)]
+    public static partial ulong rocksdb_get_latest_sequence_number(nint database);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_set_db_options(nint database, int count, byte** names, byte** values, byte** error);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_verify_checksum(nint database, byte** error);
 
     [LibraryImport(Library)]
@@ -85,6 +94,9 @@ internal static unsafe partial class Native
 
     [LibraryImport(Library)]
     public static partial void rocksdb_livefiles_destroy(nint files);
+
+    [LibraryImport(Library)]
+    public static partial byte* rocksdb_livefiles_name(nint files, int index);
 
     [LibraryImport(Library)]
     public static partial int rocksdb_livefiles_count(nint files);

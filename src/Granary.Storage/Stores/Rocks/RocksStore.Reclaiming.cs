@@ -30,6 +30,9 @@ public sealed unsafe partial class RocksStore
     /// <summary>The disk space that the running step of a garbage collection may use. The step releases it when it ends.</summary>
     public long BorrowedBytes => Interlocked.Read(ref _borrowedBytes);
 
+    /// <summary>The free space that a rewrite of table files needs. RocksDB replaces them in parts.</summary>
+    public static long SpaceToRewrite(long tableBytes) => Math.Min(tableBytes, RocksSetup.MaxCompactionBytes + RocksSetup.TableFileBytes);
+
     /// <summary>Stores large values in blob files from now on, for good. Existing values move as their files are rewritten.</summary>
     /// <exception cref="RocksException">The change could not be stored.</exception>
     public void UseBlobFiles()
@@ -100,17 +103,9 @@ public sealed unsafe partial class RocksStore
                 throw new IOException($"The disk of {_directory} has too little free space to rewrite the store's blob files.");
             }
 
-            Interlocked.Exchange(ref _borrowedBytes, blobs.SpaceToRewrite(files));
-            try
-            {
-                // RocksDB rounds the number of files down.
-                Rewrite(family, Math.Min(1, (files + 0.5) / blobs.Count));
-                Interlocked.Increment(ref _blobCollections);
-            }
-            finally
-            {
-                Interlocked.Exchange(ref _borrowedBytes, 0);
-            }
+            // RocksDB rounds the number of files down.
+            RewriteWithin(blobs.SpaceToRewrite(files), family, Math.Min(1, (files + 0.5) / blobs.Count));
+            Interlocked.Increment(ref _blobCollections);
 
             // RocksDB skips the files that a concurrent automatic compaction has just written, and then collects nothing.
             var mayHaveSkipped = BlobsOf(family).GarbageBytes >= blobs.GarbageBytes;
@@ -123,6 +118,20 @@ public sealed unsafe partial class RocksStore
         Property("rocksdb.live-blob-file-size"u8, family),
         Property("rocksdb.live-blob-file-garbage-size"u8, family),
         Property("rocksdb.live-sst-files-size"u8, family)));
+
+    // The disk's budget does not count the borrowed space against writes.
+    private void RewriteWithin(long borrowedBytes, Family family, double blobShare)
+    {
+        Interlocked.Exchange(ref _borrowedBytes, borrowedBytes);
+        try
+        {
+            Rewrite(family, blobShare);
+        }
+        finally
+        {
+            Interlocked.Exchange(ref _borrowedBytes, 0);
+        }
+    }
 
     /// <summary>Rewrites a family's table files, and the given share of its blob files, from the oldest on.</summary>
     private void Rewrite(Family family, double blobShare)

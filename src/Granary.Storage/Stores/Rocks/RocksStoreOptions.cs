@@ -20,6 +20,9 @@ public sealed record RocksStoreOptions
     /// <summary>The number of files that stay open. A scan is slow if it needs more blob files than that.</summary>
     public int MaxOpenFiles { get; init; } = 512;
 
+    /// <summary>How long an erasure waits for the readers of an earlier state, such as a backup or a snapshot's transfer.</summary>
+    public TimeSpan ReaderTimeout { get; init; } = TimeSpan.FromMinutes(5);
+
     /// <summary>The minimum memory budget. With less, RocksDB would write too many small files.</summary>
     public const long MinMemoryBytes = 12 << 20;
 

@@ -213,6 +213,8 @@ public sealed class WriteBufferStore : IStore
 
     public void Reclaim(Family family, bool isThorough = false) => _store.Reclaim(family, isThorough);
 
+    public void Erase(CancellationToken cancellationToken) => _store.Erase(cancellationToken);
+
     public void Dispose()
     {
         lock (_writing)

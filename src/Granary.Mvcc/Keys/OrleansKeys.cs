@@ -1,0 +1,34 @@
+using Google.Protobuf;
+
+namespace Granary.Mvcc.Keys;
+
+/// <summary>Recognizes the keys of an Orleans application that matter to erasure. Their variable parts are escaped, so have no slash.</summary>
+public static class OrleansKeys
+{
+    // The state's type, the index's name and the hash of its definition.
+    private const int IndexIdSegments = 3;
+
+    /// <summary>Whether a key holds the time of a silo's heartbeat, which an application overwrites even while it is idle.</summary>
+    public static bool IsHeartbeat(ReadOnlySpan<byte> key) => InApplication(key).StartsWith("membership/alive/"u8);
+
+    /// <summary>Cuts the key of an index's entry off before its value. Any other key is returned as it is.</summary>
+    public static ByteString WithoutIndexedValue(ByteString key)
+    {
+        var own = InApplication(key.Span);
+        var inIndex = own.StartsWith("indexes/"u8) ? Skip(own, 1 + IndexIdSegments) : [];
+        return inIndex.StartsWith("entries/"u8) ? ByteString.CopyFrom(key.Span[..^Skip(inIndex, 1).Length]) : key;
+    }
+
+    // What follows the service's or the cluster's ID.
+    private static ReadOnlySpan<byte> InApplication(ReadOnlySpan<byte> key) => key.StartsWith("orleans/"u8) ? Skip(key, 2) : [];
+
+    private static ReadOnlySpan<byte> Skip(ReadOnlySpan<byte> key, int segments)
+    {
+        for (; segments > 0; segments--)
+        {
+            key = key.IndexOf((byte)'/') is >= 0 and var slash ? key[(slash + 1)..] : [];
+        }
+
+        return key;
+    }
+}
