@@ -2,6 +2,7 @@ using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
+using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Postgres;
@@ -48,6 +49,26 @@ internal sealed partial class BaseSnapshots : IDisposable
         _stopping.Dispose();
     }
 
+    /// <summary>Whether a member's replica is known to differ from the others, so that it must not become a base snapshot.</summary>
+    public static bool IsCorrupt(Replica replica, ulong memberId) =>
+        replica.State.Alarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt && alarm.MemberID == memberId);
+
+    /// <summary>Stores a state as the newest base snapshot.</summary>
+    public static void Write(IStoreSnapshot snapshot, SnapshotWriter writer, ILogger logger)
+    {
+        var state = ReplicaCopy.StateOf(snapshot);
+        long bytes = 0;
+        writer.Store(
+            state.AppliedIndex,
+            state.LeaderId,
+            ReplicaCopy.Chunks(snapshot).Select(chunk =>
+            {
+                bytes += chunk.Length;
+                return chunk;
+            }));
+        Log.Made(logger, state.AppliedIndex, bytes);
+    }
+
     private void Run()
     {
         var wait = CheckInterval;
@@ -87,10 +108,8 @@ internal sealed partial class BaseSnapshots : IDisposable
         return isDue;
     }
 
-    // A replica that is known to differ from the others must not become a base snapshot.
     private bool IsLeftToOthers() =>
-        (_duty.IsFollowed && BootClock.Instance.GetElapsedTime(_dueSince!.Value) < LeaderTimeout)
-        || _replica.State.Alarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt && alarm.MemberID == _duty.MemberId);
+        (_duty.IsFollowed && BootClock.Instance.GetElapsedTime(_dueSince!.Value) < LeaderTimeout) || IsCorrupt(_replica, _duty.MemberId);
 
     /// <summary>Writes a snapshot if one is due, and reclaims space; returns false if another member is doing so.</summary>
     private bool TryMaintain(bool writesSnapshot)
@@ -123,22 +142,10 @@ internal sealed partial class BaseSnapshots : IDisposable
     private void Make(PostgresSession session, SnapshotWriter writer)
     {
         using var snapshot = _replica.Store.Snapshot();
-        var state = ReplicaCopy.StateOf(snapshot);
-        if (PostgresSnapshots.Newest(session, _database)?.Index >= state.AppliedIndex)
+        if (!(PostgresSnapshots.Newest(session, _database)?.Index >= ReplicaCopy.StateOf(snapshot).AppliedIndex))
         {
-            return;
+            Write(snapshot, writer, _logger);
         }
-
-        long bytes = 0;
-        writer.Store(
-            state.AppliedIndex,
-            state.LeaderId,
-            ReplicaCopy.Chunks(snapshot).Select(chunk =>
-            {
-                bytes += chunk.Length;
-                return chunk;
-            }));
-        Log.Made(_logger, state.AppliedIndex, bytes);
     }
 
     private static partial class Log

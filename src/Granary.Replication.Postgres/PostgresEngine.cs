@@ -16,6 +16,7 @@ public sealed class PostgresEngine : IClusterEngine, IReplicaSource
     private readonly ClusterTimes _times;
     private readonly ILoggerFactory _loggers;
     private readonly ILogger _logger;
+    private PostgresErasure? _erasure;
 
     /// <summary>Waits until the database is reachable, and creates any missing tables.</summary>
     /// <exception cref="EngineFailedException">The database cannot be used.</exception>
@@ -36,6 +37,8 @@ public sealed class PostgresEngine : IClusterEngine, IReplicaSource
 
     public IReplicaSource ReplicaSource => this;
 
+    public ILogErasure LogErasure => _erasure!;
+
     public Task<string> ReadClusterName() => _database.Attempt(session => session.Sql($"SELECT cluster FROM {_database.SiloTable}").Scalar<string>());
 
     public async Task<IReadOnlyList<string>> ReadSiloAddresses(CancellationToken cancellationToken) => await _database.Attempt(session =>
@@ -46,7 +49,12 @@ public sealed class PostgresEngine : IClusterEngine, IReplicaSource
         services.AddSingleton<IMembershipTable>(
             provider => ActivatorUtilities.CreateInstance<PostgresMembershipTable>(provider, _database, _options));
 
-    public ILogEngine Attach(Replica replica, Follower follower, KnownLeader known) => new PostgresLogEngine(_database, _options, _times, replica, follower, known, _loggers);
+    public ILogEngine Attach(Replica replica, Follower follower, KnownLeader known)
+    {
+        var records = new PostgresLogEngine(_database, _options, _times, replica, follower, known, _loggers);
+        _erasure = new PostgresErasure(_database, replica, records, _times, _options.Clock, _loggers.CreateLogger<BaseSnapshots>());
+        return records;
+    }
 
     public void Seed(IStore store, bool fromScratch, CancellationToken cancellationToken) => PostgresStart.Seed(_database, store, fromScratch, _logger, cancellationToken);
 

@@ -20,6 +20,13 @@ internal static class PostgresSnapshots
         return (sum with { TimeoutSeconds = TimeoutSeconds, Cancellation = cancellationToken }).Scalar<long>();
     }
 
+    /// <summary>Returns the last chunk of a snapshot, which has its state; null if that is missing.</summary>
+    public static byte[]? LastChunk(PostgresSession session, PostgresDatabase database, Snapshot snapshot) =>
+        session.Sql(
+            $"SELECT bytes FROM ONLY {database.SnapshotChunks[snapshot.Segment]} WHERE snapshot = $1 AND place = $2",
+            snapshot.Index,
+            snapshot.Chunks - 1).Rows(static row => row.GetFieldValue<byte[]>(0)).SingleOrDefault();
+
     /// <summary>Returns the chunks of a snapshot in order.</summary>
     /// <exception cref="EngineFailedException">Chunks are missing.</exception>
     public static IEnumerable<byte[]> Chunks(PostgresSession session, PostgresDatabase database, Snapshot snapshot)

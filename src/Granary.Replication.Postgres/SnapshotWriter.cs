@@ -40,7 +40,7 @@ internal sealed class SnapshotWriter : IDisposable
         return acquire.Execute() == 1 ? writer : null;
     }
 
-    /// <summary>Stores a snapshot, and retires all but the newest two.</summary>
+    /// <summary>Stores a snapshot, in place of any with the same index, and retires all but the newest two.</summary>
     /// <exception cref="InvalidOperationException">The snapshot is not of this log, the lease has expired, or no segment is free.</exception>
     public void Store(long index, ulong leaderId, IEnumerable<byte[]> chunks)
     {
@@ -50,6 +50,7 @@ internal sealed class SnapshotWriter : IDisposable
             WITH held AS ({Renew} AND EXISTS (SELECT 1 FROM {_database.Log} WHERE index = $2 AND leader_id = $3) RETURNING 1),
                 retired AS (DELETE FROM {_database.Snapshots} WHERE index < (SELECT max(index) FROM {_database.Snapshots}) AND EXISTS (SELECT 1 FROM held))
             INSERT INTO {_database.Snapshots} (index, leader_id, chunks, segment) SELECT $2, $3, $4, $5 FROM held
+            ON CONFLICT (index) DO UPDATE SET chunks = excluded.chunks, segment = excluded.segment, made_at = excluded.made_at
             """,
             [_token, index, (long)leaderId, count, segment]);
         if (stored == 0)
@@ -82,6 +83,22 @@ internal sealed class SnapshotWriter : IDisposable
         return ReclaimChunks() && isLogReclaimed;
     }
 
+    /// <summary>Removes all snapshots but the newest, and the records before an index, which must not exceed the newest snapshot's.</summary>
+    /// <returns>False if a reader, such as a dump, kept a segment locked.</returns>
+    public bool Erase(long beforeIndex)
+    {
+        var (log, snapshots) = (_database.Log, _database.Snapshots);
+        DeleteIfHeld(snapshots, $"index < (SELECT max(index) FROM {snapshots})");
+        if (!Truncate(log, segment => $"(SELECT max(index) FROM ONLY {log[segment]}) < {beforeIndex}"))
+        {
+            return false;
+        }
+
+        // The segment that also has later records cannot be truncated.
+        DeleteIfHeld($"{log}", $"index < {beforeIndex}");
+        return ReclaimChunks();
+    }
+
     public void Dispose()
     {
         try
@@ -92,6 +109,14 @@ internal sealed class SnapshotWriter : IDisposable
         {
             // The lease expires.
         }
+    }
+
+    private void DeleteIfHeld(string table, string condition)
+    {
+        using var transaction = _session.BeginTransaction();
+        ThrowIfExpired(Execute(Renew, [_token]));
+        Execute($"DELETE FROM {table} WHERE {condition}", []);
+        transaction.Commit();
     }
 
     private bool ReclaimChunks() => Truncate(

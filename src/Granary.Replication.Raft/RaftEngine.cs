@@ -47,6 +47,8 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     public IReplicaSource ReplicaSource => this;
 
+    public ILogErasure LogErasure => _member.LogErasure;
+
     /// <summary>Completes with the reason when this member can no longer take part in the cluster.</summary>
     public Task<string> Failed => _member.Lifetime.Failed;
 

@@ -67,6 +67,7 @@ internal sealed class RaftMember : IAsyncDisposable
         var retention = new LogRetention(options, Stored, logger);
         log.Retained = retention.Entries;
         _trimmer = new LogTrimmer(options, log, Published, Stored, retention);
+        LogErasure = new RaftLogErasure(options, log, Published, _trimmer, retention, AreAllUp);
         var spool = new SnapshotSpool(options.Directory.SnapshotPath);
         Fetcher = new ReplicaFetcher(Id, options, Stored, spool, _trimmer, Client, View, Published, Lifetime, logger);
     }
@@ -113,6 +114,8 @@ internal sealed class RaftMember : IAsyncDisposable
     public ReplicaFetcher Fetcher { get; }
 
     public WitnessLogs Witnesses { get; }
+
+    public ILogErasure LogErasure { get; }
 
     /// <summary>Completes when the cluster state has this process's data directory and release, and no earlier silo.</summary>
     public Task Registered { get; private set; } = Task.CompletedTask;
@@ -200,6 +203,8 @@ internal sealed class RaftMember : IAsyncDisposable
         Client.Dispose();
         Log.Dispose();
     }
+
+    private bool AreAllUp() => View.Known.Members.All(row => row.Id == Id || IsProbedBy(row.Id));
 
     private bool IsSuccessorCampaigning() => _handover.HasJustResigned && !Contact.LastRequest.IsWithin(Options.Times.HeartbeatInterval);
 

@@ -198,6 +198,10 @@ internal static class Flags
                 "History that automatic compaction keeps: hours, a duration such as 30m, or a number of revisions; 0 disables it " +
                 "(default: 0, or 1h in the adaptive mode).",
                 (o, v) => o with { AutoCompactionRetention = v }),
+            new("auto-defrag-interval", "DURATION",
+                "How often each member defragments, which erases compacted data from its files; 0 disables it, and otherwise at least 1s " +
+                "(default: 0).",
+                (o, v) => o with { AutoDefragInterval = DefragInterval(v) }, IsOwn: true),
             .. Renamed("compaction-batch-limit", "N", "Maximum number of changes that one compaction batch processes (default: 1000).",
                 (o, v) => o with { CompactionBatchLimit = FlagValues.Limit(v, Defaults.CompactionBatchLimit) }),
             .. Renamed("compaction-sleep-interval", "DURATION", "Pause between compaction batches (default: 10ms).",
@@ -402,6 +406,11 @@ internal static class Flags
     }
 
     private static TimeSpan Interval(string text) => FlagValues.Duration(text) is var interval && interval < LongestInterval ? interval : LongestInterval;
+
+    private static TimeSpan DefragInterval(string text) =>
+        Interval(text) is var interval && (interval == TimeSpan.Zero || interval >= TimeSpan.FromSeconds(1))
+            ? interval
+            : throw new FormatException($"\"{text}\" is neither 0 nor at least 1s");
 
     private static TimeSpan ClusterWait(string text) =>
         text.Equals("forever", StringComparison.OrdinalIgnoreCase) ? TimeSpan.MaxValue : Interval(text);

@@ -148,6 +148,9 @@ internal sealed record ServerOptions
     /// <summary>The automatic compaction settings, derived from the mode and the retention.</summary>
     public AutoCompactionOptions AutoCompaction { get; init; } = new();
 
+    /// <summary>How often a member defragments, if a compaction has left something to erase; zero for never.</summary>
+    public TimeSpan AutoDefragInterval { get; init; }
+
     /// <summary>How often the members' replicas are compared; zero for never.</summary>
     public TimeSpan CorruptCheckTime { get; init; }
 

@@ -2,7 +2,6 @@ using Granary.Mvcc.Errors;
 using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;
 using Granary.Storage.Scans;
-using Granary.Storage.Stores;
 
 namespace Granary.Grains.Maintenance;
 
@@ -24,15 +23,6 @@ public sealed class ReplicaMaintenance(Replica replica) : IDisposable
         EtcdException.ThrowIf(revision > view.Revision ? EtcdError.FutureRevision : revision < view.CompactedRevision ? EtcdError.Compacted : null);
         return (await InTurn(() => StateHash.Of(view, revision, cancellationToken), cancellationToken), revision, view.State);
     }
-
-    /// <summary>Reclaims the disk space of deleted and superseded data. Once started, the work continues even if the token is canceled.</summary>
-    public Task Defragment(CancellationToken cancellationToken) => InTurn(
-        () =>
-        {
-            replica.Reclaim(Enum.GetValues<Family>());
-            return true;
-        },
-        cancellationToken).WaitAsync(cancellationToken);
 
     public void Dispose() => _turn.Dispose();
 

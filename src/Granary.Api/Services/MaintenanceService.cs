@@ -28,6 +28,7 @@ internal sealed class MaintenanceService(
     Alarms alarms,
     HealthProbe probe,
     ReplicaMaintenance maintenance,
+    Defragmentation defragmentation,
     SnapshotCall snapshots,
     ClusterQuota quota,
     ApiOptions options)
@@ -134,13 +135,13 @@ internal sealed class MaintenanceService(
         };
     }
 
-    /// <summary>Reclaims the disk space of deleted and superseded data, concurrently with requests.</summary>
+    /// <summary>Reclaims the disk space of compacted history and erases it, concurrently with requests.</summary>
     public async Task<DefragmentResponse> Defragment(DefragmentRequest request, CallContext call)
     {
         callers.Admin(call);
         try
         {
-            await maintenance.Defragment(call.CancellationToken);
+            await defragmentation.Run(call.CancellationToken);
             return new DefragmentResponse();
         }
         catch (IOException exception)

@@ -121,6 +121,10 @@ internal sealed class DataDirectory
     public static string RevisionSamplesIn(string path) =>
         System.IO.Path.Combine(System.IO.Path.GetFullPath(path), StoreName, "revision-ages");
 
+    /// <summary>When the replica was last defragmented automatically. It is in the replica's folder for the same reasons.</summary>
+    public static string DefragmentationScheduleIn(string path) =>
+        System.IO.Path.Combine(System.IO.Path.GetFullPath(path), StoreName, "defragmented");
+
     /// <summary>The directory of the server's self-signed certificates.</summary>
     public static string CertificatesIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), CertificatesName);
 

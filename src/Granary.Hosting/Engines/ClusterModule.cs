@@ -62,7 +62,10 @@ internal abstract class ClusterModule(ServerContext server, PeerNetwork network)
         await OwnThread.Run(() => engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken));
         _engine = engine;
         _roles = roles;
-        return new ServerStorage(replica, roles.Log, roles.Leadership, disk.TemporarySpace, engine.Location) { StoreFailed = disk.Failed };
+        return new ServerStorage(replica, roles.Log, engine.LogErasure, roles.Leadership, disk.TemporarySpace, engine.Location)
+        {
+            StoreFailed = disk.Failed,
+        };
     }
 
     // Returns whether there was one to register.

@@ -28,7 +28,8 @@ internal sealed class EmbeddedModule(ServerContext server, PeerNetwork network) 
         var commits = resources.Add(CommitLog.Open(records, replica, logOptions, Loggers.CreateLogger<CommitLog>()));
         var log = new StandaloneLog(commits);
         var leadership = resources.Add(new StandaloneLeadership(replica, log));
-        Storage = new EmbeddedStorage(disk, log, leadership);
-        return new ServerStorage(replica, log, leadership, disk.TemporarySpace, directory.Path) { StoreFailed = disk.Failed };
+        var erasure = new StandaloneErasure(records, replica, Options.Times, Options.Time);
+        Storage = new EmbeddedStorage(disk, log, erasure, leadership);
+        return new ServerStorage(replica, log, erasure, leadership, disk.TemporarySpace, directory.Path) { StoreFailed = disk.Failed };
     }
 }

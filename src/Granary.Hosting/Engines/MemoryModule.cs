@@ -15,8 +15,10 @@ internal sealed class MemoryModule(ServerContext server, PeerNetwork network) : 
     public override Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
     {
         var replica = resources.Add(new Replica(new MemoryStore(), meters: Server.Diagnostics.Meters));
-        var log = resources.Add(CommitLog.Open(new MemoryRecordLog(), replica, LogOptions, Loggers.CreateLogger<CommitLog>()));
+        var records = new MemoryRecordLog();
+        var log = resources.Add(CommitLog.Open(records, replica, LogOptions, Loggers.CreateLogger<CommitLog>()));
         var leadership = resources.Add(new StandaloneLeadership(replica, log));
-        return Task.FromResult(new ServerStorage(replica, log, leadership, new TemporarySpace(Path.GetTempPath()), "memory"));
+        var erasure = new StandaloneErasure(records, replica, Options.Times, Options.Time);
+        return Task.FromResult(new ServerStorage(replica, log, erasure, leadership, new TemporarySpace(Path.GetTempPath()), "memory"));
     }
 }

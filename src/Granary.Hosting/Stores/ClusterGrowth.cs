@@ -135,6 +135,7 @@ internal sealed partial class ClusterGrowth(
 
             _members = member.GetRequiredService<IMembers>();
             storage.Log.ContinueAs(replicated.Log);
+            storage.LogErasure.ContinueAs(replicated.LogErasure);
             storage.Leadership.ContinueAs(replicated.Leadership);
             server.Diagnostics.LogAdvisories(options.Advisories);
             LogGrown(server.Diagnostics.Logger, replicated.Location);

@@ -2,8 +2,10 @@ using Granary.Api.Identity;
 using Granary.Api.Registration;
 using Granary.Grains.Hosting;
 using Granary.Grains.Identity;
+using Granary.Grains.Maintenance;
 using Granary.Hosting.Data;
 using Granary.Hosting.Engines;
+using Granary.Hosting.Erasure;
 using Granary.Hosting.InProcess;
 using Granary.Hosting.Lifetime;
 using Granary.Mvcc.Auth;
@@ -31,10 +33,15 @@ internal static class StoreComposition
         }
 
         services.AddGranaryStore(grains, storage.Replica, storage.Log, storage.Leadership);
+        services.AddSingleton(storage.LogErasure).AddSingleton<Defragmentation>();
         engine.AddStoreServices(services);
         services.AddGranaryApi(api);
         services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();
         BackupService.AddTo(services, options, server.Diagnostics.Loggers);
+        if (options.AutoDefragInterval > TimeSpan.Zero && options.Engine.SurvivesRestart())
+        {
+            services.AddHostedService(provider => ActivatorUtilities.CreateInstance<AutoDefragmentation>(provider, server.Disk));
+        }
     }
 
     /// <exception cref="SettingsException">The keys for tokens cannot be used.</exception>

@@ -1,6 +1,7 @@
 using Granary.Api;
 using Granary.Hosting.Data;
 using Granary.Hosting.Engines;
+using Granary.Hosting.Erasure;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
@@ -55,7 +56,11 @@ internal static partial class Witness
         engine.WaitUntilJoined(cancellationToken);
         LogReady(diagnostics.Logger, ProductVersion.Granary, engine.MemberId, engine.Location);
         new SystemdNotifier().Notify(ServiceState.Ready);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var erasing = WitnessErasure.Run(engine, options.AutoDefragInterval, options.Time, diagnostics.Logger, ended.Token);
         await ((Task)engine.Failed).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ended.CancelAsync();
+        await erasing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (engine.Failed.IsCompleted)
         {
             throw new ServerFailedException($"exiting: {await engine.Failed}");

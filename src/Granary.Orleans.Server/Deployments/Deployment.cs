@@ -160,6 +160,7 @@ internal sealed class Deployment : IDisposable
     private ServerOptions Configure(Dictionary<string, string> flags, IHostEnvironment environment)
     {
         flags.TryAdd("auto-compaction-mode", "adaptive");
+        flags.TryAdd("auto-defrag-interval", "12h");
         var isInMemory = Has(flags, "engine", "memory");
         if (!isInMemory)
         {

@@ -81,6 +81,12 @@ internal sealed class Journal : IDisposable
     /// <summary>Releases the disk space of durable frames that are obsolete.</summary>
     public void Recycle(long throughPosition) => _records.Recycle(throughPosition);
 
+    /// <inheritdoc cref="IRecordLog.BeginErasure"/>
+    public Task<long> BeginErasure() => _records.BeginErasure();
+
+    /// <inheritdoc cref="IRecordLog.HasRecycled"/>
+    public bool HasRecycled(long throughPosition) => _records.HasRecycled(throughPosition);
+
     /// <summary>Flushes the staged frames, and closes the record log.</summary>
     public void Dispose()
     {

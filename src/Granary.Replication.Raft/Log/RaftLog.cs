@@ -217,6 +217,12 @@ public sealed class RaftLog : IDisposable
     /// <inheritdoc cref="Journal.ReportTo"/>
     internal void ReportTo(CommitLogMetrics metrics) => _journal.ReportTo(metrics);
 
+    /// <summary>Prepares the journal's frames so far to leave no trace after a checkpoint, and returns the last one's position.</summary>
+    internal Task<long> BeginErasure() => _journal.BeginErasure();
+
+    /// <summary>Whether a checkpoint has removed the journal's frames up to a position.</summary>
+    internal bool HasRecycled(long throughPosition) => _journal.HasRecycled(throughPosition);
+
     /// <summary>The term of an entry; null if it has been trimmed or does not exist.</summary>
     internal TermNumber? TermAt(RaftIndex index)
     {

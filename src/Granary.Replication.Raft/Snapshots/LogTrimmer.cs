@@ -21,6 +21,9 @@ internal sealed class LogTrimmer(
     private long _bytesSinceCheckpoint;
     private bool _isFlushRequested;
 
+    // The entries up to this index are not kept in memory for lagging members.
+    private long _releasedThrough;
+
     // The limit, or less while the disk has little space.
     private long _currentLimit;
 
@@ -37,6 +40,9 @@ internal sealed class LogTrimmer(
         Volatile.Write(ref _isFlushRequested, true);
         _flushRequested.Notify();
     }
+
+    /// <summary>Stops keeping the entries up to an index for lagging members. They are trimmed once they are applied.</summary>
+    public void Release(RaftIndex through) => Interlocked.Exchange(ref _releasedThrough, through.Value);
 
     public async Task Run(CancellationToken stopping)
     {
@@ -109,7 +115,8 @@ internal sealed class LogTrimmer(
     private long Trim(long limit)
     {
         var applied = options.IsWitness ? RecordIndex.MaxValue : stored.Applied;
-        return Trim(log, published.Publication, applied, limit, options.IsWitness, retention.Add);
+        var released = new RaftIndex(Interlocked.Read(ref _releasedThrough));
+        return Trim(log, published.Publication, applied, limit, options.IsWitness, retention.Add, released);
     }
 
     private bool TryFlush()
@@ -128,9 +135,10 @@ internal sealed class LogTrimmer(
 
     /// <summary>Trims a log in memory, at most up to the applied record, and returns the bytes that it has discarded.</summary>
     /// <param name="retain">Receives each of those entries that a member lacks, with the index and the term before it.</param>
+    /// <param name="released">The entries up to this index are neither kept nor retained for a member that lacks them.</param>
     internal static long Trim(
         RaftLog log, Publication publication, RecordIndex applied, long limit, bool isWitness,
-        Action<RaftIndex, TermNumber, RaftEntry> retain)
+        Action<RaftIndex, TermNumber, RaftEntry> retain, RaftIndex released = default)
     {
         var last = log.Base;
         var size = log.SizeBytes;
@@ -138,7 +146,8 @@ internal sealed class LogTrimmer(
 
         // A leader of an earlier release publishes no secured index.
         var trimmable = isWitness ? RaftIndex.Max(replicated, new RaftIndex(publication.SecuredIndex)) : RaftIndex.MaxValue;
-        var through = RaftIndex.Min(size > limit ? trimmable : replicated, log.CommitIndex);
+        var unneeded = RaftIndex.Max(replicated, RaftIndex.Min(released, trimmable));
+        var through = RaftIndex.Min(size > limit ? trimmable : unneeded, log.CommitIndex);
         if (through <= last.Index)
         {
             return 0;
@@ -148,7 +157,7 @@ internal sealed class LogTrimmer(
         var index = last.Index;
         var term = last.Term;
         var discarded = 0L;
-        while (index < through && (index < replicated || size - discarded > limit))
+        while (index < through && (index < unneeded || size - discarded > limit))
         {
             if (log.Read(index + 1, index + 1, maxBytes: 0).Entries is not [var entry])
             {
@@ -161,7 +170,7 @@ internal sealed class LogTrimmer(
                 break;
             }
 
-            if (index >= replicated)
+            if (index >= unneeded)
             {
                 retain(index, term, entry);
             }

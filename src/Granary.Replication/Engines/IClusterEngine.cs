@@ -21,6 +21,9 @@ public interface IClusterEngine : IDisposable
 
     IReplicaSource ReplicaSource { get; }
 
+    /// <summary>It may be used after <see cref="Attach"/>.</summary>
+    ILogErasure LogErasure { get; }
+
     /// <summary>Returns the cluster's random name, which keeps the silos of another cluster from being mistaken for its own.</summary>
     /// <inheritdoc cref="IMemberRegistry.List" path="/exception"/>
     Task<string> ReadClusterName();
