@@ -55,7 +55,7 @@ internal sealed partial class RangeBalancer(
                 else if (planner.Next(map, ActivityOf, time.GetElapsedTime(before, last)) is var (change, reason))
                 {
                     await Apply(leader, change, stoppingToken);
-                    var key = KeyText.Quoted(change.Key);
+                    var key = KeyText.Quoted(OrleansKeys.WithoutIndexedValue(change.Key));
                     Log.Changed(logger, change.IsSplit ? "Split a key range" : "Merged two key ranges", key, reason);
                 }
             }

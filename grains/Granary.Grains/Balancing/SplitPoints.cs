@@ -9,6 +9,7 @@ namespace Granary.Grains.Balancing;
 /// <remarks>
 /// The candidates lie between neighboring sampled keys. Of the acceptable ones, a key that ends with '/' wins, then the one with the fewest segments, then the
 /// one with the best score. A key that txns often span is never chosen, because those txns would then need latches.
+/// Neither is one among the entries of an index: the range map would keep that value after it has been deleted.
 /// </remarks>
 internal static class SplitPoints
 {
@@ -60,9 +61,10 @@ internal static class SplitPoints
         for (var i = 1; i < points.Length; i++)
         {
             weight += points[i - 1].Weight;
-            if (!points[i].Key.Equals(points[i - 1].Key) && score(i, weight) is { } rating)
+            if (!points[i].Key.Equals(points[i - 1].Key) && score(i, weight) is { } rating
+                && OrleansKeys.WithoutIndexedValue(Between(points[i - 1].Key.Span, points[i].Key.Span)) is var key
+                && KeyRange.Compare(points[i - 1].Key, key) < 0)
             {
-                var key = Between(points[i - 1].Key.Span, points[i].Key.Span);
                 candidates.Add((key, key.Span is [.., (byte)'/'] ? key.Span.Count((byte)'/') : int.MaxValue, rating));
             }
         }

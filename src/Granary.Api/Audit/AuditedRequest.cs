@@ -220,8 +220,10 @@ internal static class AuditedRequest
     public static string Short(string name) => name.Length <= MaxBytes ? name : $"{name[..MaxBytes]}… ({name.Length} characters)";
 
     /// <summary>A key as text if it is valid UTF-8, otherwise as hexadecimal after \x. A leading backslash in text is doubled to keep the two distinct.</summary>
+    /// <remarks>The key of an index's entry contains a value, and ends before it.</remarks>
     public static string Text(ByteString bytes)
     {
+        bytes = OrleansKeys.WithoutIndexedValue(bytes);
         var shown = bytes.Span[..Math.Min(bytes.Length, MaxBytes)];
         var text = !Utf8.IsValid(shown) ? $"\\x{Convert.ToHexString(shown)}"
             : shown.Length > 0 && shown[0] == '\\' ? "\\" + Encoding.UTF8.GetString(shown)

@@ -111,10 +111,25 @@ internal sealed partial class IndexMaintenance(
             return true;
         }
 
-        var advanced = new IndexRecord { Revision = review.Revision, Kind = record.Kind ?? index.Kind, Duplicates = record.Duplicates };
+        var duplicates = await StillHeld(index, record, cancellationToken);
+        var advanced = new IndexRecord { Revision = review.Revision, Kind = record.Kind ?? index.Kind, Duplicates = duplicates };
         var written = await client.Txn().If(When.ModRevision(keys.Record(index)) == stored!.ModRevision)
             .Then(Op.Put(keys.Record(index), advanced.Encode()))
             .CommitAsync(cancellationToken);
         return written.HasSucceeded;
+    }
+
+    // The record must not keep a string that no state has any more. The text of another kind does not determine its entries.
+    private async Task<string[]> StillHeld(StateIndex index, IndexRecord record, CancellationToken cancellationToken)
+    {
+        if (record.Kind != IndexValues.TextKind || record.Duplicates is [])
+        {
+            return record.Duplicates;
+        }
+
+        var counts = record.Duplicates.Select(
+            value => Op.Range(KeyRange.Prefix(keys.Entries(index, IndexValues.Encode(value))), new RangeOptions { CountOnly = true }));
+        var read = await client.Txn().Then([.. counts]).CommitAsync(cancellationToken);
+        return [.. record.Duplicates.Where((_, i) => read.Results[i].Range!.Count > 0)];
     }
 }

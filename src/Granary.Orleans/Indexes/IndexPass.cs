@@ -88,8 +88,8 @@ internal sealed partial class IndexPass(
     [LoggerMessage(2, LogLevel.Information, "The {Index} is built, from {Count} states.")]
     private static partial void LogBuilt(ILogger logger, StateIndex index, long count);
 
-    [LoggerMessage(3, LogLevel.Warning, "{Grain} and {Other} both have '{Value}' in the unique {Index}. Change one of them.")]
-    private static partial void LogDuplicate(ILogger logger, GrainId grain, GrainId other, string value, StateIndex index);
+    [LoggerMessage(3, LogLevel.Warning, "{Grain} and {Other} have the same value in the unique {Index}. Change one of them.")]
+    private static partial void LogDuplicate(ILogger logger, GrainId grain, GrainId other, StateIndex index);
 
     private async Task<IndexRecord> IndexPage(IndexRecord record, CancellationToken cancellationToken)
     {
@@ -151,9 +151,8 @@ internal sealed partial class IndexPass(
         {
             if (count.Range!.Count > 1 && await entries.FindOtherHolder(index, encoded, key, cancellationToken) is { } other)
             {
-                var text = Convert.ToString(value, CultureInfo.InvariantCulture)!;
-                _duplicates.Enqueue(text);
-                LogDuplicate(logger, address.Grain, other, text, index);
+                _duplicates.Enqueue(Convert.ToString(value, CultureInfo.InvariantCulture)!);
+                LogDuplicate(logger, address.Grain, other, index);
             }
         }
     }

@@ -9,6 +9,7 @@ namespace Granary.Orleans.Indexes;
 internal static class IndexValues
 {
     public const char Terminator = '!';
+    public const char TextKind = 's';
     public const int MaxTextBytes = 1024;
 
     // It precedes the hexadecimal code of each character up to itself.
@@ -46,11 +47,11 @@ internal static class IndexValues
         var bytes = Encoding.UTF8.GetByteCount(text);
         if (bytes > MaxTextBytes)
         {
-            throw new ArgumentException($"An indexed string may have {MaxTextBytes} bytes as UTF-8, but \"{text[..20]}...\" has {bytes}.");
+            throw new ArgumentException($"An indexed string may have {MaxTextBytes} bytes as UTF-8, but this one has {bytes}.");
         }
 
         // An unpaired surrogate becomes the replacement character, as in the stored state.
-        var encoded = new StringBuilder("s");
+        var encoded = new StringBuilder().Append(TextKind);
         foreach (var rune in text.EnumerateRunes())
         {
             encoded.Append(rune.Value > Escape ? rune.ToString() : $"{Escape}{rune.Value:x2}");
@@ -61,7 +62,7 @@ internal static class IndexValues
 
     public static string DescribeKind(char kind) => kind switch
     {
-        's' => "strings",
+        TextKind => "strings",
         'b' => "Booleans",
         'g' => "Guids",
         'd' => "dates",

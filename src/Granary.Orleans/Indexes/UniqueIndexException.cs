@@ -11,7 +11,7 @@ namespace Granary.Orleans;
 public sealed class UniqueIndexException : OrleansException
 {
     internal UniqueIndexException(StateIndex index, object value, GrainId holder)
-        : base(string.Create(CultureInfo.InvariantCulture, $"The unique {index} has the value '{value}' already."))
+        : base($"The unique {index} has this value already.")
     {
         Index = index.Name;
         Value = Convert.ToString(value, CultureInfo.InvariantCulture)!;
@@ -22,7 +22,7 @@ public sealed class UniqueIndexException : OrleansException
     [Id(0)]
     public string Index { get; }
 
-    /// <summary>The value, as text.</summary>
+    /// <summary>The value, as text. The message leaves it out, because exceptions are logged.</summary>
     [Id(1)]
     public string Value { get; }
 

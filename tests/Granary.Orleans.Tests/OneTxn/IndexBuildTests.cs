@@ -119,9 +119,32 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
 
         await _cluster.AwaitIndex("email");
         Assert.Equal(["same"], (await Status("email")).Duplicates);
-        Assert.InRange(_cluster.Log.CountOf("both have 'same' in the unique index 'email' of Account"), 1, 2);
+        Assert.InRange(_cluster.Log.CountOf("have the same value in the unique index 'email' of Account"), 1, 2);
         Assert.Equal(["a", "b"], await _cluster.States().Find<Account>("email", "same").Keys());
         await _cluster.Save("a", new Account { Email = "same", Age = 1 });
+    }
+
+    [Fact]
+    public async Task A_duplicate_is_in_no_log_and_leaves_the_record_with_its_last_state()
+    {
+        const string Address = "zq9.forget.me@private.example";
+        await _cluster.AddAccountSilo();
+        await Task.WhenAll(((string[])["a", "b"]).Select(key => _cluster.Save(key, new Account { Email = Address })));
+        await _cluster.Redeploy(AccountCluster.AddIndexes);
+        await _cluster.AwaitIndex("email");
+        Assert.Equal([Address], (await Status("email")).Duplicates);
+
+        var refused = await Assert.ThrowsAsync<UniqueIndexException>(() => _cluster.Save("c", new Account { Email = Address }));
+        var tooLong = await Assert.ThrowsAnyAsync<Exception>(() => _cluster.Save("d", new Account { Email = Address.PadRight(2000) }));
+        await Task.WhenAll(((string[])["a", "b"]).Select(key => _cluster.In(key, static grain => grain.State.ClearStateAsync())));
+
+        Assert.Equal(Address, refused.Value);
+        Assert.DoesNotContain("zq9", $"{refused} {tooLong}", StringComparison.Ordinal);
+        Assert.Equal(0, _cluster.Log.CountOf("zq9"));
+
+        // A silo that joins advances the record immediately.
+        await _cluster.AddAccountSilo(AccountCluster.AddIndexes);
+        await Eventually.Holds("the record has no value", async () => (await Status("email")).Duplicates is [], Generous, Cancellation);
     }
 
     [Fact]

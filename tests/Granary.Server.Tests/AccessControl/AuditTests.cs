@@ -25,6 +25,18 @@ public sealed class AuditTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
+    public async Task The_key_of_an_index_entry_is_recorded_without_its_value()
+    {
+        const string Entries = "orleans/shop/indexes/Account/email/0a1b2c3d/entries/";
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--audit-log", File);
+
+        await new KV.KVClient(server.Channel).PutAsync(Put($"{Entries}s{Value}!Default/a"), cancellationToken: Cancellation);
+
+        await server.Stop(Cancellation);
+        Assert.Contains($"[[\"{Entries}\"]]", await System.IO.File.ReadAllTextAsync(File, Cancellation), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Writes_logins_and_denied_calls_are_recorded_without_values()
     {
         await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--audit-log", File, "--bcrypt-cost=4");

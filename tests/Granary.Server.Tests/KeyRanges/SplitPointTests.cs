@@ -34,6 +34,16 @@ public sealed class SplitPointTests
         Assert.Null(SplitPoints.Isolating([.. cheap, .. Writes(200, "/other/1", "/other/1"), .. Writes(2, "/other/2", "/other/2", milliseconds: 5)], []));
     }
 
+    [Fact]
+    public void No_boundary_contains_an_indexed_value()
+    {
+        const string Entries = "orleans/shop/indexes/Account/email/0a1b2c3d/entries/";
+        SampledVersion[] entries = [Version($"{Entries}sada@example.com!Default/a", 1), Version($"{Entries}sbob@example.com!Default/b", 1)];
+
+        Assert.Null(SplitPoints.BySize(entries, []));
+        Assert.Equal("orleans/shop/storage/", SplitPoints.BySize([.. entries, Version("orleans/shop/storage/a", 2)], [])!.ToStringUtf8());
+    }
+
     private static SampledVersion Version(string key, double bytes) => new(ByteString.CopyFromUtf8(key), 1, bytes);
 
     private static List<WriteSample> Writes(int count, string first, string last, double milliseconds = 0.005) =>
