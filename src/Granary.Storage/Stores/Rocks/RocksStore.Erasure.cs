@@ -22,16 +22,16 @@ public sealed unsafe partial class RocksStore
         {
             Flush();
             WaitForRunningCompactions(cancellationToken);
-            foreach (var family in Families.All)
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                RewriteWithin(SpaceToRewrite(Using(() => Property("rocksdb.live-sst-files-size"u8, family))), family, blobShare: 0);
-                EraseBlobs(family, files);
-            }
-
-            ReplaceManifest();
         }
 
+        foreach (var family in Families.All)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            RewriteWithin(SpaceToRewrite(Using(() => Property("rocksdb.live-sst-files-size"u8, family))), family, blobShare: 0);
+            EraseBlobs(family, files);
+        }
+
+        ReplaceManifest();
         var unused = files.Unused();
         WaitForReaders(
             () =>

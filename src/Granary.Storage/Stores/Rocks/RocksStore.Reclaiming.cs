@@ -27,7 +27,7 @@ public sealed unsafe partial class RocksStore
     /// <summary>The bytes of the values that were written since the store was opened, and are large enough for blob files.</summary>
     public long LargeValueBytes => _writer.LargeValueBytes;
 
-    /// <summary>The disk space that the running step of a garbage collection may use. The step releases it when it ends.</summary>
+    /// <summary>The disk space that the running step of a garbage collection or an erasure may use, until it ends.</summary>
     public long BorrowedBytes => Interlocked.Read(ref _borrowedBytes);
 
     /// <summary>The free space that a rewrite of table files needs. RocksDB replaces them in parts.</summary>
@@ -122,6 +122,7 @@ public sealed unsafe partial class RocksStore
     // The disk's budget does not count the borrowed space against writes.
     private void RewriteWithin(long borrowedBytes, Family family, double blobShare)
     {
+        using var reclaiming = _reclaiming.EnterScope();
         Interlocked.Exchange(ref _borrowedBytes, borrowedBytes);
         try
         {
