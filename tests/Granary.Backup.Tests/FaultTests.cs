@@ -142,6 +142,37 @@ public sealed class FaultTests : BackupTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    public async Task Retention_drops_a_deleted_value_from_the_backup_of_an_idle_store_that_restarts()
+    {
+        const string Secret = "zq9.forget.me@private.example";
+        await using var server = await StartServer("--backup-base-interval=1s", "--backup-retention=2s", "--auto-compaction-retention=3s");
+        var kv = new KV.KVClient(server.Channel);
+        await kv.PutAsync(new PutRequest { Key = Bytes("kept"), Value = Bytes("1") }, cancellationToken: Cancellation);
+        await kv.PutAsync(new PutRequest { Key = Bytes("address"), Value = Bytes(Secret) }, cancellationToken: Cancellation);
+        await Eventually.Holds(
+            "a base has the value",
+            () => Task.FromResult(Objects().Exists(static one => one is { IsBase: true, Revision: 3 })),
+            Deadline,
+            Cancellation);
+        await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("address") }, cancellationToken: Cancellation);
+        var deleted = DateTimeOffset.UtcNow;
+        await server.Stop(Cancellation);
+        Assert.NotEmpty(FileSearch.Containing(Folder, Bytes(Secret).ToByteArray()));
+
+        await server.StartAgain(Cancellation);
+
+        // Change files are compressed, so the search would miss the value in them.
+        await Eventually.Holds(
+            "no object has the value",
+            () => Task.FromResult(Objects()[0].Time > deleted && FileSearch.Containing(Folder, Bytes(Secret).ToByteArray()) is []),
+            Deadline,
+            Cancellation);
+        await using var restored = await Restored([]);
+        Assert.Equal(["kept=1"], await Contents(restored));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Retention_deletes_old_objects_but_keeps_the_whole_period_restorable()
     {
         await using var server = await StartServer("--backup-base-interval=500ms", "--backup-retention=2s");

@@ -96,7 +96,7 @@ internal sealed partial class AutoDefragmentation(
         return null;
     }
 
-    // Without its schedule, a member cannot tell how long ago it has erased, so it takes its turn as missed.
+    // Returns null at the first start. With an unreadable file, the member takes its turn as missed.
     private DefragmentationSchedule? Load()
     {
         var missed = new DefragmentationSchedule(ErasedRevision: -1, DateTimeOffset.UnixEpoch);
