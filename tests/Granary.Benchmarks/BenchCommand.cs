@@ -28,6 +28,7 @@ internal static class BenchCommand
         CompareCommand.CreateApiServer(),
         CompareCommand.CreateSnapshot(),
         CompareCommand.CreateCompaction(),
+        CompareCommand.CreateDefrag(),
         CompareCommand.CreateLease(),
         CompareCommand.CreateKeepAlive(),
         CompareCommand.CreateDeletion(),

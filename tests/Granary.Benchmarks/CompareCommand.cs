@@ -148,6 +148,22 @@ internal static class CompareCommand
             new CompactionBesideLoad(parsed.GetValue(pairs) / (quick ? 10 : 1), Options(quick, null), report).Run(cancellationToken));
     }
 
+    public static Command CreateDefrag()
+    {
+        var size = new Option<long>("--bytes")
+        {
+            Description = "The size of all values; a hundredth of it with --quick.",
+            DefaultValueFactory = _ => 5_000_000_000,
+        };
+        var valueBytes = new Option<int>("--value-bytes") { Description = "The size of one value.", DefaultValueFactory = _ => 1000 };
+        return MeasuringCommand.Create(
+            "defrag",
+            "Measure the cost of Granary's defragmentation, and how it affects concurrent puts.",
+            [size, valueBytes],
+            (parsed, quick, report, cancellationToken) => new DefragmentationBesideLoad(
+                parsed.GetValue(size) / (quick ? 100 : 1), parsed.GetValue(valueBytes), Options(quick, null), report).Run(cancellationToken));
+    }
+
     public static Command CreateLease()
     {
         var rounds = RoundsOption();

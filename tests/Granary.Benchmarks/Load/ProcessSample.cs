@@ -39,6 +39,9 @@ internal readonly record struct ProcessSample(TimeSpan Cpu, double RssMegabytes)
     /// <summary>What the process has read that was not in the page cache.</summary>
     public static double DiskReadMegabytes(int processId) => Field(processId, "io", "read_bytes:") / (1 << 20);
 
+    /// <summary>What the process has written to files.</summary>
+    public static double DiskWrittenMegabytes(int processId) => Field(processId, "io", "write_bytes:") / (1 << 20);
+
     /// <summary>The resident bytes once they have stabilized: the median of several readings.</summary>
     public static async Task<double> SettledRssBytes(int processId, CancellationToken cancellationToken)
     {
