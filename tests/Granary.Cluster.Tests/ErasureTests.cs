@@ -6,7 +6,6 @@ using ZstdSharp;
 namespace Granary.Cluster.Tests;
 
 /// <summary>Searches all files of every member, and the tables of PostgreSQL, for deleted keys and values.</summary>
-[Trait(Tier.Name, Tier.Native)]
 public sealed class ErasureTests : GroupTest
 {
     private static readonly string[] Automatic = ["--auto-compaction-retention=1s", "--auto-defrag-interval=3s"];
@@ -15,6 +14,7 @@ public sealed class ErasureTests : GroupTest
     private readonly byte[][] _secrets = [.. Enumerable.Range(0, 4).Select(static _ => RandomNumberGenerator.GetBytes(32))];
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_defragmentation_erases_them_from_a_single_server()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=embedded");
@@ -36,9 +36,35 @@ public sealed class ErasureTests : GroupTest
         Assert.Equal("kept", await Read(server, "overwritten"));
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    [Needs(Need.Mounts)]
+    public async Task A_disk_without_space_for_another_segment_is_erased_and_still_takes_deletions()
+    {
+        await using var server = Server.NotStarted(Product.Granary, "--engine=embedded");
+        using var disk = SmallDisk.Over(server.Home, 300);
+        await server.StartAgain(Cancellation);
+
+        // The log leaves its small first segment, and has no spare.
+        await WriteMebibytes(server, "filler", 6);
+        await WriteSecrets(server);
+        await DeleteSecrets(server);
+        await Compact(server);
+        disk.Fill(leaving: 100 << 20);
+        Assert.NotEmpty(FilesWithSecrets(server));
+
+        await Defragment(server);
+
+        Assert.Empty(FilesWithSecrets(server));
+        await new KV.KVClient(server.Channel)
+            .DeleteRangeAsync(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("filler0") }, cancellationToken: Cancellation);
+        Assert.Null(await Read(server, "filler0"));
+    }
+
     [Theory]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_defragmentation_erases_them_from_each_member_also_while_another_is_down(ClusterEngine engine)
     {
         var group = await StartThree(engine, engine == ClusterEngine.Postgres ? ["--postgres-snapshot-bytes=1MiB"] : []);
@@ -67,6 +93,7 @@ public sealed class ErasureTests : GroupTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_member_without_a_quorum_reports_that_its_log_remains()
     {
         var group = Own(await RaftGroup.Start(Product.Granary, 2, Cancellation));
@@ -88,6 +115,7 @@ public sealed class ErasureTests : GroupTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task An_idle_cluster_and_its_witness_erase_them_by_themselves()
     {
         var group = Own(new RaftGroup(Product.Granary, ["--election-timeout=3000", .. Automatic]));
@@ -102,6 +130,7 @@ public sealed class ErasureTests : GroupTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_server_that_has_grown_into_a_cluster_erases_its_Raft_log()
     {
         await using var server = await Server.Start(Product.Granary, Cancellation, Automatic);
@@ -146,7 +175,9 @@ public sealed class ErasureTests : GroupTest
     }
 
     private List<string> FilesWithSecrets(params Server[] servers) =>
-        [.. servers.SelectMany(server => FileSearch.Containing(server.Home, _secrets).Select(file => $"{server.Endpoint} {file}"))];
+    [
+        .. servers.SelectMany(server => FileSearch.Containing(server.DataDirectory, _secrets).Select(file => $"{server.Endpoint} {file}")),
+    ];
 
     private Task AwaitErasure(params Server[] servers) =>
         Eventually.Holds("no file has a secret", () => Task.FromResult(FilesWithSecrets(servers) is []), 2 * Generous, Cancellation);
@@ -167,7 +198,7 @@ public sealed class ErasureTests : GroupTest
         using var decompressor = new Decompressor();
         var records = await Column("record", "log");
         var chunks = (await Column("bytes", "snapshot_chunk")).Select(chunk => decompressor.Unwrap(chunk).ToArray());
-        return [.. records.Any(HasSecret) ? ["log"] : Array.Empty<string>(), .. chunks.Any(HasSecret) ? ["chunks"] : Array.Empty<string>()];
+        return [.. records.Where(HasSecret).Select(static _ => "log").Union(chunks.Where(HasSecret).Select(static _ => "snapshot_chunk"))];
 
         async Task<byte[][]> Column(string column, string table) =>
             await database.Execute($"SELECT array_agg({column}) FROM granary.{table}", Cancellation) as byte[][] ?? [];

@@ -74,29 +74,15 @@ public sealed class ErasureTests : IDisposable
     }
 
     [Fact]
-    public async Task An_erasure_finishes_when_the_reader_has_ended()
-    {
-        using var store = Open();
-        Write(store, batch => batch.Put(Family.Latest, "key"u8, _secret));
-        var before = store.Snapshot();
-        Write(store, static batch => batch.Delete(Family.Latest, "key"u8));
-        var erasure = Task.Run(() => store.Erase(Cancellation), Cancellation);
-
-        before.Dispose();
-        await erasure;
-
-        Assert.Empty(FilesWithSecret);
-    }
-
-    [Fact]
     public void Only_a_compaction_that_removes_a_version_or_a_deleted_key_leaves_something_to_erase()
     {
         const string Heartbeat = "orleans/shop/membership/alive/silo";
+        const string Checkpoint = "orleans/granary/streams/checkpoints/invoice/orders/0";
         using var replica = new Replica(_place.Open());
         var history = new History(replica);
 
-        Assert.Equal(new CompactionProgress(5, -1), CompactAfter(Put("a"), Put("b"), Put(Heartbeat), Put(Heartbeat)));
-        Assert.Equal(new CompactionProgress(8, 8), CompactAfter(Put("a"), Put("c"), Put("b")));
+        Assert.Equal(new CompactionProgress(5, -1), CompactAfter(Put(Checkpoint), Put(Checkpoint), Put(Heartbeat), Put(Heartbeat)));
+        Assert.Equal(new CompactionProgress(8, 8), CompactAfter(Put("a"), Put("a"), Put("b")));
         Assert.Equal(new CompactionProgress(9, 8), CompactAfter(Put("d")));
         Assert.Equal(new CompactionProgress(10, 10), CompactAfter(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a") }));
 

@@ -2,14 +2,15 @@ using Google.Protobuf;
 
 namespace Granary.Mvcc.Keys;
 
-/// <summary>Recognizes the keys of an Orleans application that matter to erasure. Their variable parts are escaped, so have no slash.</summary>
+/// <summary>Recognizes the keys of an Orleans application that matter to erasure. The names in them are escaped.</summary>
 public static class OrleansKeys
 {
     // The state's type, the index's name and the hash of its definition.
     private const int IndexIdSegments = 3;
 
-    /// <summary>Whether a key holds the time of a silo's heartbeat, which an application overwrites even while it is idle.</summary>
-    public static bool IsHeartbeat(ReadOnlySpan<byte> key) => InApplication(key).StartsWith("membership/alive/"u8);
+    /// <summary>Whether a key holds a silo's heartbeat or a subscription's checkpoint, which even an idle application overwrites.</summary>
+    public static bool IsBookkeeping(ReadOnlySpan<byte> key) =>
+        InApplication(key) is var own && (own.StartsWith("membership/alive/"u8) || own.StartsWith("streams/checkpoints/"u8));
 
     /// <summary>Cuts the key of an index's entry off before its value. Any other key is returned as it is.</summary>
     public static ByteString WithoutIndexedValue(ByteString key)

@@ -155,7 +155,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
     // The previous compaction has removed the versions that its own revision superseded, but has kept the keys of its deletions.
     private bool LeavesBytesToErase(in StoredEvent @event) =>
         (@event.IsDelete || (@event.PreviousModRevision != 0 && @event.Revision > DoneRevision))
-        && !OrleansKeys.IsHeartbeat(@event.ChangedKey.Span);
+        && !OrleansKeys.IsBookkeeping(@event.ChangedKey.Span);
 
     // RocksDB finds a replaced large value only when it rewrites the table file that refers to it. Those files can be too small ever to
     // be due. With the history reclaimed, what the files hold beyond the data is such garbage.
