@@ -8,7 +8,7 @@ using Npgsql;
 
 namespace Granary.Replication.Postgres;
 
-/// <summary>Removes compacted history from the tables: it writes a base snapshot without it, and deletes the older ones and the records.</summary>
+/// <summary>Erases compacted history from the tables: it writes a base snapshot without it, and deletes all that is older.</summary>
 /// <remarks>
 /// A snapshot's last chunk shows how far its history was removed. Of several members that erase the same compaction, only the first
 /// therefore writes one.

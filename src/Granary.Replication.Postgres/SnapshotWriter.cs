@@ -83,7 +83,7 @@ internal sealed class SnapshotWriter : IDisposable
         return ReclaimChunks() && isLogReclaimed;
     }
 
-    /// <summary>Removes all snapshots but the newest, and the records before an index, which must not exceed the newest snapshot's.</summary>
+    /// <summary>Removes all snapshots but the newest, and the records before an index that the newest covers.</summary>
     /// <returns>False if a reader, such as a dump, kept a segment locked.</returns>
     public bool Erase(long beforeIndex)
     {

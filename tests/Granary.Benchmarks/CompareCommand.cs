@@ -160,8 +160,8 @@ internal static class CompareCommand
             "defrag",
             "Measure the cost of Granary's defragmentation, and how it affects concurrent puts.",
             [size, valueBytes],
-            (parsed, quick, report, cancellationToken) => new DefragmentationBesideLoad(
-                parsed.GetValue(size) / (quick ? 100 : 1), parsed.GetValue(valueBytes), Options(quick, null), report).Run(cancellationToken));
+            (parsed, quick, report, token) => new DefragmentationBesideLoad(
+                parsed.GetValue(size) / (quick ? 100 : 1), parsed.GetValue(valueBytes), Options(quick, null), report).Run(token));
     }
 
     public static Command CreateLease()

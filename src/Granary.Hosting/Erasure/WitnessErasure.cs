@@ -4,7 +4,7 @@ using Granary.Storage.Replicas.Records;
 namespace Granary.Hosting.Erasure;
 
 /// <summary>Erases the log of a witness periodically. It takes no requests, so no operator could defragment it.</summary>
-/// <remarks>It has no store to rewrite, so it needs neither a turn nor a record of the last time: it also erases after each start.</remarks>
+/// <remarks>It has no store to rewrite, so it needs no schedule: it also erases after each start.</remarks>
 internal static partial class WitnessErasure
 {
     private static readonly TimeSpan DefaultInterval = TimeSpan.FromHours(12);

@@ -1,11 +1,11 @@
 namespace Granary.Log.Segments;
 
 // Old records are in three places: in obsolete segments, in spares that were segments, and after the tail of the current segment if that
-// was such a spare. An erasure therefore zeroes the spares, continues the log in a zeroed segment, and zeroes all earlier segments when
-// they are recycled.
+// was such a spare. An erasure therefore zeroes the spares, continues the log in a zeroed segment, and lets no earlier segment become
+// a spare as it is.
 public sealed partial class SegmentLog
 {
-    // The segments that start at or before this record are zeroed when they are recycled.
+    // The segments that start at or before this record are erased when they are recycled.
     private long _erasedThrough;
 
     // The segment in which the log continues after the staged groups.
@@ -39,8 +39,14 @@ public sealed partial class SegmentLog
         return done.Task;
     }
 
-    // A segment leaves the list only after it has been zeroed.
+    // A segment leaves the list only after it has been erased.
     public bool HasRecycled(long throughIndex) => FirstIndex > throughIndex;
+
+    // An erasure must not enlarge the log. But a small segment needs a successor, for which a nearly full disk has no other space.
+    private SegmentReuse ReuseOf(SegmentFile segment) =>
+        segment.FirstIndex > Volatile.Read(ref _erasedThrough) ? SegmentReuse.AsItIs
+        : _writer.CurrentBytes < _options.SegmentBytes ? SegmentReuse.Zeroed
+        : SegmentReuse.Never;
 
     // Nothing may be staged. A failure is reported to the erasure, and to the writer by its next call: its records are durable.
     private void RotateIfRequested()

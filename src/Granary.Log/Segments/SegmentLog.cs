@@ -185,7 +185,7 @@ public sealed partial class SegmentLog : IRecordLog
             {
                 try
                 {
-                    if (!_spares.Recycle(oldest, isErased: oldest.FirstIndex <= Volatile.Read(ref _erasedThrough)))
+                    if (!_spares.Recycle(oldest, ReuseOf(oldest)))
                     {
                         return;
                     }

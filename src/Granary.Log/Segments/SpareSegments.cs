@@ -126,15 +126,15 @@ internal sealed partial class SpareSegments : IDisposable
 
     /// <summary>Makes a segment that is no longer needed a spare, or deletes it when there are enough.</summary>
     /// <param name="segment">The segment.</param>
-    /// <param name="isErased">Whether its records must not remain in the spare.</param>
+    /// <param name="reuse">How it may be reused.</param>
     /// <returns>Whether the segment is gone; when it could be neither renamed nor deleted, it stays and nothing is lost.</returns>
     /// <exception cref="IOException">The directory could not be flushed.</exception>
-    public bool Recycle(SegmentFile segment, bool isErased)
+    public bool Recycle(SegmentFile segment, SegmentReuse reuse)
     {
         SpareSegment? spare = null;
         try
         {
-            if (segment.Bytes == _options.SegmentBytes && NumberIfKept() is { } number)
+            if (reuse != SegmentReuse.Never && segment.Bytes == _options.SegmentBytes && NumberIfKept() is { } number)
             {
                 var path = SegmentFile.SparePath(_options.Directory, number, SegmentFile.SpareExtension);
                 spare = new SpareSegment(_files.Open(segment.Path), path);
@@ -157,7 +157,7 @@ internal sealed partial class SpareSegments : IDisposable
         _files.SyncDirectory(_options.Directory);
         if (spare is not null)
         {
-            Action<SpareSegment> add = isErased ? AddZeroed : Add;
+            Action<SpareSegment> add = reuse == SegmentReuse.Zeroed ? AddZeroed : Add;
             add(spare);
             return true;
         }

@@ -5,7 +5,7 @@ using Granary.Storage.Replicas.Records;
 
 namespace Granary.Replication.Raft.Snapshots;
 
-/// <summary>Removes all entries so far from the journal and from the retained files. A member that still lacks one needs a snapshot.</summary>
+/// <summary>Removes all entries so far from the journal and the retained files. A member that lacks one needs a snapshot.</summary>
 /// <param name="options">The member's settings.</param>
 /// <param name="log">Its log.</param>
 /// <param name="published">Knows how far all members have the log.</param>

@@ -6,7 +6,7 @@ namespace Granary.Storage.Stores.Rocks;
 /// <summary>Lists the files of a store that can hold keys or values: table files, blob files and manifests.</summary>
 internal sealed unsafe class RocksFiles(RocksStore store)
 {
-    /// <summary>The names of those in the directory that the current state does not use: they are obsolete, or still being written.</summary>
+    /// <summary>The names of those that the current state does not use: they are obsolete, or still being written.</summary>
     public HashSet<string> Unused()
     {
         var directory = store.Options.Directory;
@@ -33,7 +33,8 @@ internal sealed unsafe class RocksFiles(RocksStore store)
     private static bool MayHoldData(string name) =>
         Path.GetExtension(name) is ".sst" or ".blob" || name.StartsWith("MANIFEST-", StringComparison.Ordinal);
 
-    private static long NumberAfter(string line, string label) => long.Parse(line.Split(label)[1].Split(' ')[0], CultureInfo.InvariantCulture);
+    private static long NumberAfter(string line, string label) =>
+        long.Parse(line.Split(label)[1].Split(' ')[0], CultureInfo.InvariantCulture);
 
     private List<string> Tables()
     {

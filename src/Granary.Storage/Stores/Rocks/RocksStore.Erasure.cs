@@ -2,7 +2,7 @@ namespace Granary.Storage.Stores.Rocks;
 
 // Removes deleted entries from all files. Reclaiming their space is not enough, because five things can keep their bytes:
 // 1. A snapshot from before the deletion. RocksDB keeps the entry for it.
-// 2. An automatic RocksDB compaction that has started while there was such a snapshot. A rewrite skips the files that are newer than itself.
+// 2. An automatic RocksDB compaction that has started during such a snapshot. A rewrite skips the files that are newer than itself.
 // 3. A blob file, for as long as any of its values is live.
 // 4. The manifest. It is a log, which has the first and the last key of every table file since it was created.
 // 5. A cursor. The files that it has started on are deleted only when it ends.
