@@ -129,6 +129,33 @@ public sealed class ErasureTests : GroupTest
         await AssertEqualReplicas(group.Servers[0], group.Servers[1]);
     }
 
+    [Theory]
+    [InlineData(ClusterEngine.Raft)]
+    [InlineData(ClusterEngine.Postgres)]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Erasures_during_writes_make_no_running_member_load_a_snapshot(ClusterEngine engine)
+    {
+        var group = await StartThree(engine, Automatic);
+        var logged = group.Servers.Select(static server => server.Log.Length).ToList();
+        var erased = Eventually.Holds(
+            "each member has erased twice",
+            () => Task.FromResult(group.Servers.All(static server => server.Log.Split("is erased").Length > 2)),
+            2 * Generous,
+            Cancellation);
+
+        await Task.WhenAll(Enumerable.Range(0, 6).Select(async writer =>
+        {
+            while (!erased.IsCompleted)
+            {
+                await Write(group.Servers[writer % 3], $"key{writer}", new string('x', 2000));
+            }
+        }));
+
+        await erased;
+        await AssertEqualReplicas(group.Servers);
+        Assert.All(group.Servers, (server, i) => Assert.DoesNotMatch("Load(ing|ed) the|may remain", server.Log[logged[i]..]));
+    }
+
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_server_that_has_grown_into_a_cluster_erases_its_Raft_log()
