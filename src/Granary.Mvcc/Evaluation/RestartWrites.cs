@@ -22,13 +22,17 @@ public static class RestartWrites
         _ => 0,
     };
 
+    // This lists the application's data. All other keys of the providers may use the reserve, so a new kind needs no entry here.
     // A queue drains only if its reader can register in the PubSubStore, and can set failing items aside.
-    private static long ReserveFor(string key) => key.Split('/', 6) switch
+    private static long ReserveFor(string key) => key.Split('/', 8) switch
     {
         ["orleans", _, "membership", ..] => MembershipBytes,
-        ["orleans", _, "directory" or "subscriptions" or "streams", ..] or ["orleans", _, "storage", "PubSubStore", ..] => OtherBytes,
-        ["orleans", _, "queues", _, "count", ..] => OtherBytes,
         ["orleans", _, "queues", _, "dead", ..] => DeadLetterBytes,
+        ["orleans", _, "queues", _, not "count", ..] => 0,
+        ["orleans", _, "storage", not "PubSubStore", _, ..] => 0,
+        ["orleans", _, "reminders", ..] => 0,
+        ["orleans", _, "indexes", _, _, _, "entries", ..] => 0,
+        ["orleans", _, _, _, ..] => OtherBytes,
         _ => 0,
     };
 }
