@@ -16,13 +16,14 @@ internal sealed class StoreBatcher
     private readonly BatchQueue<Bytes, KeyValue?> _reads;
     private readonly BatchQueue<StoreWrite, TxnResult> _puts;
     private readonly BatchQueue<StoreWrite, TxnResult> _deletions;
+    private readonly ConditionalWeakTable<WriteMark, BatchQueue<StoreWrite, TxnResult>> _marked = [];
 
     private StoreBatcher(IGranaryClient client)
     {
         _client = client;
         _reads = new BatchQueue<Bytes, KeyValue?>(client.GetAsync, GetAll, CallTimeout, TimeProvider.System);
-        _puts = new BatchQueue<StoreWrite, TxnResult>(WriteOne, WriteAll, CallTimeout, TimeProvider.System) { HasWrites = true };
-        _deletions = new BatchQueue<StoreWrite, TxnResult>(WriteOne, WriteAll, CallTimeout, TimeProvider.System) { HasWrites = true };
+        _puts = NewWriteQueue();
+        _deletions = NewWriteQueue();
     }
 
     public static StoreBatcher Of(IGranaryClient client) => OfClients.GetValue(client, static client => new StoreBatcher(client));
@@ -34,8 +35,14 @@ internal sealed class StoreBatcher
     {
         return Math.Max(write.If.Length, write.Then.Length) > StoreWrite.MaxOperations
             ? WriteOne(write, cancellationToken)
-            : (write.HasPut ? _puts : _deletions).Run(write, write.Key, write.Claims, write.EstimatedBytes, cancellationToken);
+            : QueueOf(write).Run(write, write.Key, write.Claims, write.EstimatedBytes, cancellationToken);
     }
+
+    private BatchQueue<StoreWrite, TxnResult> NewWriteQueue() => new(WriteOne, WriteAll, CallTimeout, TimeProvider.System) { HasWrites = true };
+
+    private BatchQueue<StoreWrite, TxnResult> QueueOf(StoreWrite write) => write.Mark is { } mark
+        ? _marked.GetOrAdd(mark, static (_, batcher) => batcher.NewWriteQueue(), this)
+        : write.HasPut ? _puts : _deletions;
 
     // Through a txn, it is known for an application's own wrapper of a client too.
     private TimeSpan CallTimeout() => _client.Txn().Calls.CallTimeout;
@@ -47,7 +54,7 @@ internal sealed class StoreBatcher
     }
 
     private Task<TxnResult> WriteOne(StoreWrite write, CancellationToken cancellationToken) =>
-        _client.Txn().If(write.If).Then(write.Then).Else(write.Else).CommitAsync(cancellationToken);
+        _client.Txn().If(write.If).Then(write.MarkedThen).Else(write.Else).CommitAsync(cancellationToken);
 
     private async Task<IEnumerable<TxnResult>> WriteAll(IEnumerable<StoreWrite> writes, CancellationToken cancellationToken)
     {
@@ -55,7 +62,9 @@ internal sealed class StoreBatcher
 
         // etcd's quota overlooks nested puts, but not one in the branch that never runs.
         var charged = writes.Take(1).Where(static write => write.HasPut).Select(static write => Op.Put(write.Key, default));
-        var written = await _client.Txn().Then([.. parts]).Else([.. charged]).CommitAsync(cancellationToken);
-        return written.Results.Select(part => new TxnResult(written.Revision, part.Txn?.HasSucceeded ?? true, part.Txn?.Results ?? [part]));
+        Operation[] mark = writes.First().Mark is { } shared ? [shared.Put] : [];
+        var written = await _client.Txn().Then([.. parts, .. mark]).Else([.. charged]).CommitAsync(cancellationToken);
+        return written.Results.SkipLast(mark.Length)
+            .Select(part => new TxnResult(written.Revision, part.Txn?.HasSucceeded ?? true, part.Txn?.Results ?? [part]));
     }
 }

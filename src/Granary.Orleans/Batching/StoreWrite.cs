@@ -22,10 +22,16 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
     /// <summary>What it must not share with another write of its batch, such as a unique value or a stream.</summary>
     public Bytes[] Claims { get; init; } = [];
 
+    /// <summary>A put that must have the same revision. It is made once for a batch, which has only writes with the same mark.</summary>
+    public WriteMark? Mark { get; init; }
+
+    /// <summary>The operations of this write if it is sent alone.</summary>
+    public Operation[] MarkedThen => Mark is null ? Then : [.. Then, Mark.Put];
+
     public int EstimatedBytes => ValueBytes + ((If.Length + Then.Length + Else.Length) * (Key.Length + BytesPerOperation));
 
     /// <summary>Whether a branch has a put, for which a full store rejects the whole txn.</summary>
-    public bool HasPut => Array.Exists(Then, Puts) || Array.Exists(Else, Puts);
+    public bool HasPut => Mark is not null || Array.Exists(Then, Puts) || Array.Exists(Else, Puts);
 
     public static StoreWrite Put(Bytes key, Bytes value) => new(key, value.Length, Op.Put(key, value));
 
@@ -36,10 +42,17 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
         If = [.. If, .. part.If],
         Then = [.. Then, .. part.Then],
         Claims = [.. Claims, .. part.Claims],
+        Mark = Mark ?? part.Mark,
     };
 
     private static bool Puts(Operation operation) => Puts(operation.Request);
 
     private static bool Puts(RequestOp request) =>
         request.RequestPut is not null || (request.RequestTxn is { } txn && (txn.Success.Any(Puts) || txn.Failure.Any(Puts)));
+}
+
+/// <summary>A put that says something about all other writes of its revision.</summary>
+internal sealed class WriteMark(Bytes key, Bytes value)
+{
+    public Operation Put { get; } = Op.Put(key, value);
 }

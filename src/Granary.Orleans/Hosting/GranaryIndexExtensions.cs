@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Granary.Orleans;
 using Granary.Orleans.Indexes;
+using Granary.Orleans.Queries;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Runtime;
@@ -10,16 +11,21 @@ namespace Orleans.Hosting;
 /// <summary>Declares indexes on grain states, which <see cref="GrainStates"/> queries.</summary>
 public static class GranaryIndexExtensions
 {
-    /// <summary>Indexes all states of a type in Granary's grain storage. Every silo of the cluster needs the same declaration.</summary>
+    /// <summary>Indexes all states of a type, and of its subtypes, in Granary's grain storage.</summary>
     /// <param name="silo">The silo.</param>
     /// <param name="name">The name by which queries refer to the index.</param>
-    /// <param name="selector">Returns a string, number, date, Guid, enum or Boolean, or a collection of them. Null is not indexed.</param>
+    /// <param name="selector">
+    /// Returns a string, number, date, time, Guid, enum, Boolean, byte array or ID, a tuple of them, or a collection of such values. Null is
+    /// not indexed. It must depend only on the state. A change of its code, or of the methods that it calls, builds a new index.
+    /// </param>
     /// <param name="unique">Whether a write that claims another state's value fails with <see cref="UniqueIndexException"/>.</param>
-    /// <param name="version">Raise it to rebuild the index after a change of the code that the selector calls.</param>
-    /// <param name="selectorText">The compiler supplies it. The index is rebuilt when it changes.</param>
+    /// <param name="version">Raise it to rebuild the index after a change that the selector's code does not show, as in an override.</param>
+    /// <param name="selectorText">The compiler supplies it.</param>
+    /// <param name="ignoreCase">Whether strings that differ only in case are one value.</param>
+    /// <exception cref="OrleansConfigurationException">No index takes the selector's results.</exception>
     public static ISiloBuilder AddGranaryIndex<TState>(
         this ISiloBuilder silo, string name, Func<TState, object?> selector, bool unique = false, int version = 0,
-        [CallerArgumentExpression(nameof(selector))] string selectorText = "")
+        [CallerArgumentExpression(nameof(selector))] string selectorText = "", bool ignoreCase = false)
     {
         ArgumentNullException.ThrowIfNull(silo);
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
@@ -36,14 +42,16 @@ public static class GranaryIndexExtensions
 
         if (declared.Count == 0)
         {
-            services.AddSingleton<IndexEntries>().AddSingleton<StateTypes>().AddSingleton<DeclaringSilos>().AddSingleton<IndexReader>();
-            services.AddSingleton<IStateExtension, IndexExtension>().AddSingleton<IndexMaintenance>();
+            services.AddSingleton<StateContents>().AddSingleton<StateFollower>().AddSingleton<IndexEntries>().AddSingleton<IndexReader>();
+            services.AddSingleton<IndexCoverage>().AddSingleton<IndexDefinitions>().AddSingleton<ReleasedIndexes>();
+            services.AddSingleton<IStateExtension, IndexExtension>().AddSingleton<IndexMaintenance>().AddSingleton<IndexSources>();
+            services.AddHealthChecks().AddCheck<IndexHealthCheck>(IndexHealthCheck.Name);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => provider.GetService<StoredStates>() is not null
                 ? provider.GetRequiredService<IndexMaintenance>()
                 : throw new OrleansConfigurationException("AddGranaryIndex needs Granary's grain storage. Call UseGranary()."));
         }
 
-        services.AddSingleton(StateIndex.Of(name, selector, unique, version, selectorText));
+        services.AddSingleton(StateIndex.Of(name, selector, unique, ignoreCase, version, selectorText));
         return silo;
     }
 }

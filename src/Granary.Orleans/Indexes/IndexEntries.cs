@@ -1,70 +1,169 @@
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Storage;
+using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
 
-/// <summary>Checks entries against their states.</summary>
-/// <remarks>
-/// A silo without the index leaves the entries of the states that it changes. So an entry is only a hint: every reader checks it, and
-/// removes it if it is outdated.
-/// </remarks>
-internal sealed class IndexEntries(IGranaryClient client, IndexKeys keys, StoredStates states)
+/// <summary>Makes entries agree with their states, and finds the states that have a unique value.</summary>
+/// <remarks>Each repair is conditional on the state's mod revision, so any number of silos can make it, at any time.</remarks>
+internal sealed partial class IndexEntries(
+    IGranaryClient client, IndexKeys keys, StoredStates states, StateContents contents, ILogger<IndexEntries> logger)
 {
+    private const int MaxListed = 100;
+
+    private static readonly RangeOptions Count = new() { CountOnly = true };
+    private static readonly RangeOptions First = new() { Limit = MaxListed, KeysOnly = true };
+
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
 
-    /// <summary>Returns an entry's state as of the revision at which the entry was read; null if it did not have the value.</summary>
-    /// <exception cref="CompactedException">The state has changed since, and that revision is gone.</exception>
-    public async Task<(StateAddress Address, object State)?> Resolve(
-        StateIndex index, Bytes entry, long revision, CancellationToken cancellationToken)
+    /// <summary>Writes the missing entries of a state, and deletes those of the doubtful values that it does not have.</summary>
+    /// <remarks>It leaves the entries of a state that this silo cannot read, because another silo may.</remarks>
+    /// <param name="index">The index.</param>
+    /// <param name="key">The key of the state.</param>
+    /// <param name="doubtful">Encoded values; null if the state probably has no entries, which saves a read.</param>
+    /// <param name="cancellationToken">A token that cancels the repair.</param>
+    /// <returns>The state, and a revision at which those entries were exact.</returns>
+    public async Task<(StateValues State, long Revision)> Repair(
+        StateIndex index, Bytes key, IReadOnlyCollection<string>? doubtful, CancellationToken cancellationToken)
     {
-        var (value, key) = keys.Parse(index, entry);
-        if (states.Parse(key) is not { } address)
+        while (true)
+        {
+            var state = await ReadValues(index, key, cancellationToken);
+            long? revision = 0;
+            foreach (var values in state.Values.Keys.Union(state.IsUnreadable ? [] : doubtful ?? []).Chunk(StoreWrite.MaxOperations / 2))
+            {
+                revision = revision is null ? null : await TryRepair(index, key, state, values, doubtful is not null, cancellationToken);
+            }
+
+            if (revision is not null)
+            {
+                return (state, revision.Value);
+            }
+        }
+    }
+
+    /// <summary>Returns another grain whose state has a value, or null. It removes the outdated entries that it meets.</summary>
+    /// <param name="index">The index.</param>
+    /// <param name="value">The encoded value.</param>
+    /// <param name="own">The key of the state that does not count.</param>
+    /// <param name="cancellationToken">A token that cancels the search.</param>
+    public async Task<GrainId?> FindOtherHolder(StateIndex index, string value, Bytes own, CancellationToken cancellationToken)
+    {
+        var listed = await client.RangeAsync(KeyRange.Prefix(keys.Entries(index, value)), First, cancellationToken);
+        foreach (var key in listed.KeyValues.Select(entry => keys.Parse(index, entry.Key).State))
+        {
+            var state = await ReadValues(index, key, cancellationToken);
+            var isHeld = state.Values.ContainsKey(value);
+            if (key != own && (isHeld || state.IsUnreadable))
+            {
+                return states.Parse(key)!.Grain;
+            }
+
+            await (isHeld ? Task.CompletedTask : TryRepair(index, key, state, [value], mayExist: true, cancellationToken));
+        }
+
+        return null;
+    }
+
+    /// <summary>Returns what an encoded value stands for, if the state of a key currently has it; otherwise null.</summary>
+    public async Task<object?> ValueOf(StateIndex index, string value, Bytes key, CancellationToken cancellationToken) =>
+        (await ReadValues(index, key, cancellationToken)).Values.GetValueOrDefault(value);
+
+    /// <summary>Reads a state's current values. The key of a damaged entry may be that of no state.</summary>
+    public async Task<StateValues> ReadValues(StateIndex index, Bytes key, CancellationToken cancellationToken)
+    {
+        var stored = await _batcher.Get(key, cancellationToken);
+        return states.Parse(key) is { } address
+            ? (await contents.ValuesOf([index], address, stored, revision: 0, cancellationToken))[0]
+            : new StateValues(stored?.ModRevision ?? 0, []);
+    }
+
+    /// <summary>Returns the first values of a unique index that several states have, and forgets those that are resolved.</summary>
+    public async Task<List<string>> Duplicates(StateIndex index, CancellationToken cancellationToken)
+    {
+        List<string> duplicates = [];
+        var prefix = keys.Duplicates(index);
+        for (var hasMore = index.IsUnique; hasMore && duplicates is [];)
+        {
+            var listed = await client.RangeAsync(KeyRange.Prefix(prefix), First, cancellationToken);
+            duplicates.AddRange((await Task.WhenAll(listed.KeyValues.Select(Check))).OfType<string>());
+            hasMore = listed.HasMore;
+        }
+
+        return duplicates;
+
+        async Task<string?> Check(KeyValue recorded)
+        {
+            var value = recorded.Key.ToString()[prefix.Length..];
+            var listed = await client.RangeAsync(KeyRange.Prefix(keys.Entries(index, value)), First, cancellationToken);
+            List<object> held = [];
+            foreach (var entry in listed.KeyValues.TakeWhile(_ => held.Count < 2))
+            {
+                held.AddRange(await ValueOf(index, value, keys.Parse(index, entry.Key).State, cancellationToken) is { } one ? [one] : []);
+            }
+
+            if (held.Count < 2)
+            {
+                var isUnchanged = When.ModRevision(recorded.Key) == recorded.ModRevision;
+                await _batcher.Write(new StoreWrite(recorded.Key, 0, Op.Delete(recorded.Key)) { If = [isUnchanged] }, cancellationToken);
+            }
+
+            return held.Count < 2 ? null : IndexValues.Describe(held[0]);
+        }
+    }
+
+    [LoggerMessage(3, LogLevel.Warning, "{Grain} and {Other} have the same value in the unique {Index}. Change one of them.")]
+    private static partial void LogDuplicate(ILogger logger, GrainId grain, GrainId other, StateIndex index);
+
+    // Returns null if the state has changed. It reads first, because a full store rejects even a put that would not run.
+    private async Task<long?> TryRepair(
+        StateIndex index, Bytes key, StateValues state, string[] values, bool mayExist, CancellationToken cancellationToken)
+    {
+        var entries = Array.ConvertAll(values, value => keys.Entry(index, value, key));
+        var unique = Array.FindAll(values, value => index.IsExclusive(value) && state.Values.ContainsKey(value));
+        var result = mayExist ? await Run(entries.Select(static entry => Op.Range(entry, Count))) : null;
+        var corrections = values.Index()
+            .Where(one => state.Values.ContainsKey(one.Item) != (result is { HasSucceeded: true } && result.Results[one.Index].Range!.Count > 0))
+            .Select(one => state.Values.ContainsKey(one.Item) ? Op.Put(entries[one.Index], default) : Op.Delete(entries[one.Index]))
+            .ToList();
+        result = result is null || (result.HasSucceeded && corrections.Count > 0) ? await Run(corrections) : result;
+        if (!result.HasSucceeded)
         {
             return null;
         }
 
-        // The current state comes with a batch of other reads.
-        var stored = await address.Storage.Read(key, cancellationToken);
-        if (stored is null || stored.ModRevision > revision)
+        foreach (var (value, holders) in unique.Zip(result.Results.TakeLast(unique.Length)))
         {
-            stored = await address.Storage.ReadAt(key, revision, cancellationToken);
+            await (holders.Range!.Count > 1 ? RecordDuplicate(index, value, key, cancellationToken) : Task.CompletedTask);
         }
 
-        if (index.Deserialize(address.Storage, stored) is { } state && index.ValuesOf(state).ContainsKey(value))
-        {
-            return (address, state);
-        }
+        return result.Revision;
 
-        var removal = new StoreWrite(key, entry.Length, Op.Delete(entry)) { If = [When.ModRevision(key) == (stored?.ModRevision ?? 0)] };
-        await _batcher.Write(removal, cancellationToken);
-        return null;
+        Task<TxnResult> Run(IEnumerable<Operation> operations)
+        {
+            var claims = Array.ConvertAll(unique, value => keys.Entries(index, value));
+            Operation[] all = [.. operations, .. claims.Select(static claim => Op.Range(KeyRange.Prefix(claim), Count))];
+            var write = new StoreWrite(key, 3 * entries.Sum(static entry => entry.Length), all);
+            return _batcher.Write(write with { If = [When.ModRevision(key) == state.ModRevision], Claims = claims }, cancellationToken);
+        }
     }
 
-    /// <summary>Returns another grain whose state has a value, or null.</summary>
-    public async Task<GrainId?> FindOtherHolder(StateIndex index, string value, Bytes state, CancellationToken cancellationToken)
+    private async Task RecordDuplicate(StateIndex index, string value, Bytes key, CancellationToken cancellationToken)
     {
-        var own = keys.Entry(index, value, state);
-        var first = new RangeOptions { Limit = 100, KeysOnly = true };
-        while (true)
+        var listed = await client.RangeAsync(KeyRange.Prefix(keys.Entries(index, value)), First, cancellationToken);
+        foreach (var other in listed.KeyValues.Select(entry => keys.Parse(index, entry.Key).State).Where(other => other != key))
         {
-            try
+            if (await ValueOf(index, value, other, cancellationToken) is not null)
             {
-                var read = await client.RangeAsync(KeyRange.Prefix(keys.Entries(index, value)), first, cancellationToken);
-                foreach (var entry in read.KeyValues)
+                var recorded = new PutOptions { ReturnPrevious = true };
+                if ((await client.PutAsync(keys.Duplicates(index) + value, default, recorded, cancellationToken)).Previous is null)
                 {
-                    if (await Resolve(index, entry.Key, read.Revision, cancellationToken) is var (holder, _) && entry.Key != own)
-                    {
-                        return holder.Grain;
-                    }
+                    LogDuplicate(logger, states.Parse(key)!.Grain, states.Parse(other)!.Grain, index);
                 }
 
-                return null;
-            }
-            catch (CompactedException)
-            {
-                // The next read has a newer revision.
+                return;
             }
         }
     }

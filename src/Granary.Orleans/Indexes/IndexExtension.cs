@@ -1,42 +1,74 @@
+using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
 
 /// <summary>Adds the changes of a state's index entries to the txn that changes it.</summary>
-internal sealed class IndexExtension(IEnumerable<StateIndex> indexes, IndexKeys keys, IndexEntries entries) : IStateExtension
+internal sealed class IndexExtension(IEnumerable<StateIndex> indexes, IServiceProvider services) : IStateExtension
 {
-    // Replacing all of them then stays within the servers' default limit for a txn, with the state's chunks and its outbox.
-    private const int MaxValues = 50;
-
-    private readonly Dictionary<Type, StateIndex[]> _ofType =
-        indexes.GroupBy(static index => index.StateType).ToDictionary(static type => type.Key, static type => type.ToArray());
+    private readonly ConcurrentDictionary<Type, StateIndex[]> _ofType = new();
+    private readonly ConcurrentDictionary<(Type, GrainType, string, string), bool> _recognizable = new();
 
     // By a grain's state object. It saves the read of the replaced state, from an activation's second write on.
     private readonly ConditionalWeakTable<object, StoredValues> _written = [];
 
+    private IndexKeys Keys => field ??= services.GetRequiredService<IndexKeys>();
+
+    private IndexEntries Entries => field ??= services.GetRequiredService<IndexEntries>();
+
+    private IndexReader Reader => field ??= services.GetRequiredService<IndexReader>();
+
+    private StateContents Contents => field ??= services.GetRequiredService<StateContents>();
+
+    private StoredStates States => field ??= services.GetRequiredService<StoredStates>();
+
+    private WriteMark Mark => field ??= services.GetRequiredService<StateFollower>().Mark;
+
+    // The follower indexes the other kinds of change, as it does those of a foreign writer.
     public IFurtherOperations? Begin<T>(StateChange<T> change)
     {
-        if (change.Kind is ChangeKind.Move or ChangeKind.Placeholder || !_ofType.TryGetValue(typeof(T), out var all))
+        var covering = _ofType.GetOrAdd(typeof(T), static (type, all) => [.. all.Where(index => index.MayCover(type))], indexes);
+        if (change.Kind is ChangeKind.Move or ChangeKind.Placeholder || covering is [])
         {
             return null;
         }
 
         object? state = change.Kind == ChangeKind.Clear ? null : change.State.State;
-        var values = Array.ConvertAll(all, index => index.ValuesOf(state));
+        var values = Array.ConvertAll(covering, index => index.ValuesOf(state));
         var count = values.Sum(static ofIndex => ofIndex.Count);
-        return count <= MaxValues
-            ? new EntryChanges<T>(keys, entries, _written, all, values, change)
-            : throw new ArgumentException($"The state of {change.Grain} has {count} indexed values, and the limit is {MaxValues}.");
+        if (count > StateIndex.MaxValues)
+        {
+            throw new ArgumentException($"The state of {change.Grain} has {count} indexed values, and the limit is {StateIndex.MaxValues}.");
+        }
+
+        return count == 0 || IsRecognizable(change)
+            ? new EntryChanges<T>(this, covering, values, change)
+            : throw new ArgumentException(
+                $"The {covering[0]} could not tell the type of the stored state '{change.StateName}' of {change.Grain}. Declare that " +
+                "state with [PersistentState] in the grain's constructor, or store it with the default serializer.");
+    }
+
+    private bool IsRecognizable<T>(StateChange<T> change)
+    {
+        var folder = (typeof(T), change.Grain.Type, change.Storage.Name, change.StateName);
+        if (!_recognizable.TryGetValue(folder, out var isRecognizable))
+        {
+            var sample = change.Storage.Serialize(change.State.State);
+            _recognizable[folder] = isRecognizable = Contents.TypeOf(States.Parse(change.Key)!, sample) is not null;
+        }
+
+        return isRecognizable;
     }
 
     private sealed record StoredValues(Bytes Key, string? ETag, Dictionary<string, object>[] Values);
 
-    private sealed class EntryChanges<T>(
-        IndexKeys keys, IndexEntries entries, ConditionalWeakTable<object, StoredValues> written, StateIndex[] indexes,
-        Dictionary<string, object>[] values, StateChange<T> change) : IFurtherOperations
+    private sealed class EntryChanges<T>(IndexExtension owner, StateIndex[] indexes, Dictionary<string, object>[] values, StateChange<T> change)
+        : IFurtherOperations
     {
         private readonly List<(StateIndex Index, string Encoded, object Value)> _claims = [];
 
@@ -44,7 +76,7 @@ internal sealed class IndexExtension(IEnumerable<StateIndex> indexes, IndexKeys 
 
         public async Task<StoreWrite> Prepare(CancellationToken cancellationToken)
         {
-            var replaced = await ReadReplaced(cancellationToken);
+            var (replaced, isReadable) = await ReadReplaced(cancellationToken);
             List<Operation> operations = [];
             List<(StateIndex Index, string Encoded)> outdated = [];
             var bytes = 0;
@@ -55,28 +87,31 @@ internal sealed class IndexExtension(IEnumerable<StateIndex> indexes, IndexKeys 
                 foreach (var (encoded, value) in values[i].Where(one => !before.ContainsKey(one.Key)))
                 {
                     operations.Add(Op.Put(EntryOf(index, encoded), default));
-                    if (index.IsUnique)
+                    if (index.IsExclusive(encoded))
                     {
                         _claims.Add((index, encoded, value));
                     }
                 }
 
                 outdated.AddRange(before.Keys.Except(values[i].Keys).Select(encoded => (index, encoded)));
-                index.MarkWritten();
             }
 
-            // A state from before the index may have more values. Their readers remove the rest of its entries.
-            operations.AddRange(outdated.Take(MaxValues).Select(entry => Op.Delete(EntryOf(entry.Index, entry.Encoded))));
-            Bytes[] claims = [.. _claims.Select(claim => keys.Entries(claim.Index, claim.Encoded))];
+            await Task.WhenAll(_claims.Select(claim => CheckForeignHolders(claim.Index, claim.Encoded, claim.Value, cancellationToken)));
+            operations.AddRange(outdated.Take(StateIndex.MaxValues).Select(entry => Op.Delete(EntryOf(entry.Index, entry.Encoded))));
+            Bytes[] claims = [.. _claims.Select(claim => owner.Keys.Entries(claim.Index, claim.Encoded))];
+
+            // Without the mark, the followers remove the entries that this write has left.
+            var isExact = isReadable && outdated.Count <= StateIndex.MaxValues;
             return new StoreWrite(change.Key, bytes, [.. operations])
             {
                 If = Array.ConvertAll(claims, static claim => When.Version(KeyRange.Prefix(claim)) == 0),
                 Claims = claims,
+                Mark = isExact && change.Kind != ChangeKind.Clear ? owner.Mark : null,
             };
 
             Bytes EntryOf(StateIndex index, string encoded)
             {
-                var entry = keys.Entry(index, encoded, change.Key);
+                var entry = owner.Keys.Entry(index, encoded, change.Key);
                 bytes += 2 * entry.Length;
                 return entry;
             }
@@ -87,7 +122,7 @@ internal sealed class IndexExtension(IEnumerable<StateIndex> indexes, IndexKeys 
         {
             foreach (var (index, encoded, value) in _claims)
             {
-                if (await entries.FindOtherHolder(index, encoded, change.Key, cancellationToken) is { } holder)
+                if (await owner.Entries.FindOtherHolder(index, encoded, change.Key, cancellationToken) is { } holder)
                 {
                     throw new UniqueIndexException(index, value, holder);
                 }
@@ -96,36 +131,36 @@ internal sealed class IndexExtension(IEnumerable<StateIndex> indexes, IndexKeys 
             return _claims.Count > 0;
         }
 
-        public void OnStored(string? etag) => written.AddOrUpdate(change.State, new StoredValues(change.Key, etag, values));
+        public void OnStored(string? etag) => owner._written.AddOrUpdate(change.State, new StoredValues(change.Key, etag, values));
 
-        private static Dictionary<string, object> ValuesOrNone(StateIndex index, GranaryGrainStorage storage, KeyValue? stored)
+        // The txn's condition covers the holders that have an entry.
+        private async Task CheckForeignHolders(StateIndex index, string encoded, object value, CancellationToken cancellationToken)
         {
-            try
+            foreach (var state in await owner.Reader.SuspectedHolders(index, encoded, change.Key, cancellationToken))
             {
-                return index.ValuesOf(index.Deserialize(storage, stored));
-            }
-            catch (Exception exception) when (exception is not OutOfMemoryException)
-            {
-                // The index has never taken this state, and the grain must be able to replace it.
-                return [];
+                if (await owner.Entries.ValueOf(index, encoded, state, cancellationToken) is not null)
+                {
+                    throw new UniqueIndexException(index, value, owner.States.Parse(state)!.Grain);
+                }
             }
         }
 
         // If the stored state is not that of the ETag, the txn fails anyway.
-        private async ValueTask<Dictionary<string, object>[]?> ReadReplaced(CancellationToken cancellationToken)
+        private async ValueTask<(Dictionary<string, object>[]? Values, bool IsReadable)> ReadReplaced(CancellationToken cancellationToken)
         {
             if (change.State.ETag is not { } etag)
             {
-                return null;
+                return (null, true);
             }
 
-            if (written.TryGetValue(change.State, out var known) && known.ETag == etag && known.Key == change.Key)
+            if (owner._written.TryGetValue(change.State, out var known) && known.ETag == etag && known.Key == change.Key)
             {
-                return known.Values;
+                return (known.Values, true);
             }
 
             var stored = await change.Storage.Read(change.Key, cancellationToken);
-            return Array.ConvertAll(indexes, index => ValuesOrNone(index, change.Storage, stored));
+            var replaced = await owner.Contents.ValuesOf(indexes, owner.States.Parse(change.Key)!, stored, revision: 0, cancellationToken);
+            return (Array.ConvertAll(replaced, static one => one.Values), !replaced[0].IsUnreadable);
         }
     }
 }

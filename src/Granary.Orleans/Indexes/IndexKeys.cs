@@ -1,38 +1,54 @@
+using System.Collections.Concurrent;
 using System.Text;
 using Granary.Client;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
 
 /// <summary>The keys of a service's indexes. An entry's key has the value and then the state's key, without its prefix.</summary>
 internal sealed class IndexKeys(IOptions<ClusterOptions> cluster)
 {
-    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/indexes/";
+    /// <summary>The folder of a definition's entries, below its own.</summary>
+    public const string EntriesFolder = "entries/";
+
+    private readonly ConcurrentDictionary<StateIndex, string> _prefixes = new();
+
+    public string Prefix { get; } = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/indexes/";
 
     /// <summary>The prefix of all of the service's states.</summary>
     public Bytes States { get; } = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId);
 
-    /// <summary>A recovery from a backup writes this key with the states, and writes no entries.</summary>
+    /// <summary>A txn that maintains indexes puts this key, with their tags. A watch of the states therefore gets it.</summary>
+    public Bytes Mark { get; } = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + "!indexed";
+
+    /// <summary>A recovery from a backup writes this key with the states. A mark that it restores with them means nothing.</summary>
     public Bytes Recoveries { get; } = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + RecoveryNotice.Name;
 
-    /// <summary>Each silo with indexes lists their IDs here. A type's name is escaped, so none has the first character.</summary>
-    public string Declarations => $"{_prefix}!silos/{Uri.EscapeDataString(cluster.Value.ClusterId)}/";
+    /// <summary>Stands for a definition in the mark.</summary>
+    public string TagOf(StateIndex index) => StateIndex.Hash(Folder(index), bytes: 6);
 
-    public string DeclarationsOf(SiloAddress silo) => Declarations + silo.ToParsableString();
+    /// <summary>Returns the prefix of all definitions of an index.</summary>
+    public string AllDefinitions(Type stateType, string name) => $"{Prefix}{Uri.EscapeDataString($"{stateType}")}/{Uri.EscapeDataString(name)}/";
 
-    public string BuildLock(StateIndex index) => $"{_prefix}!locks/{index.Id}";
+    public string AllDefinitions(StateIndex index) =>
+        _prefixes.GetOrAdd(index, static (index, keys) => keys.AllDefinitions(index.StateType, index.Name), this);
 
-    public KeyRange AllDefinitions(Type stateType, string name) => KeyRange.Prefix(_prefix + StateIndex.FolderOf(stateType, name));
+    public string Folder(StateIndex index, string? id = null) => $"{AllDefinitions(index)}{id ?? index.Id}/";
 
-    public KeyRange AllOf(StateIndex index) => KeyRange.Prefix(_prefix + index.Id);
+    /// <summary>Returns the prefix of each definition's <see cref="IndexRecord"/>, which its ID follows.</summary>
+    public string Records(StateIndex index) => $"{AllDefinitions(index)}!records/";
 
-    public string Record(StateIndex index) => $"{_prefix}{index.Id}record";
+    public string Record(StateIndex index) => Records(index) + index.Id;
+
+    public string BuildLock(StateIndex index) => $"{Prefix}!locks/{TagOf(index)}";
+
+    /// <summary>Returns the prefix of the values that several states of a unique index have.</summary>
+    public string Duplicates(StateIndex index) => $"{Folder(index)}duplicates/";
 
     /// <summary>Returns what the entries start with whose encoded values start with a text.</summary>
-    public Bytes Entries(StateIndex index, string value) => $"{_prefix}{index.Id}entries/{value}";
+    public Bytes Entries(StateIndex index, string value) => $"{Folder(index)}{EntriesFolder}{value}";
 
     public Bytes Entry(StateIndex index, string value, Bytes state) =>
         (byte[])[.. Entries(index, value).Span, .. state.Span[States.Length..]];

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Granary.Client;
 using Granary.Platform;
 using Microsoft.Extensions.DependencyInjection;
@@ -7,129 +8,188 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
 
-/// <summary>Makes each index of a silo complete, and keeps its record current.</summary>
+/// <summary>Keeps each index of a silo exact, whoever writes the states.</summary>
 /// <remarks>
 /// <list type="number">
-/// <item>Every state whose mod revision is at most that of the index's record has its entries.</item>
-/// <item>A silo knows a revision since which all writers have maintained the index (<see cref="DeclaringSilos"/>).</item>
-/// <item>So the index is complete for that silo if the record has reached that revision. Each query checks that.</item>
-/// <item>A silo for which it is complete advances the record. That is enough for a silo that joins, and shortens the next pass.</item>
-/// <item>Otherwise an <see cref="IndexPass"/> indexes the states that are newer than the record, whichever silo has written them.</item>
+/// <item>The entries reflect every change up to the revision of the index's record.</item>
+/// <item>A silo with the index changes a state and its entries in one txn, which it marks.</item>
+/// <item>Each silo follows all changes after the record. An unmarked one makes entries suspect until they are repaired.</item>
+/// <item>A query or a claim waits for the follower, and checks the suspects against their states.</item>
+/// <item>The record advances only over changes that a follower has seen and repaired. After a gap, an <see cref="IndexPass"/> scans.</item>
 /// </list>
+/// The membership table cannot show that all writers have an index, because a writer need not be a member.
 /// </remarks>
 internal sealed partial class IndexMaintenance(
-    IEnumerable<StateIndex> indexes, IGranaryClient client, IndexKeys keys, DeclaringSilos silos, IClusterMembershipService membership,
-    IServiceProvider services, ILogger<IndexMaintenance> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    IEnumerable<StateIndex> indexes, IGranaryClient client, IndexKeys keys, StateFollower follower, IndexEntries entries,
+    IndexDefinitions definitions, IndexReader reader, IServiceProvider services, ILogger<IndexMaintenance> logger)
+    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
+    private const int ConcurrentRepairs = 64;
+
     // A tick calls the store only if there is work.
-    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan AdvanceInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(100);
     private static readonly Backoff Delays = new(Tick, TimeSpan.FromSeconds(10));
+
+    // A start replays the changes since the record. Without changes it advances too, so that no compaction passes it.
+    private static readonly TimeSpan AdvanceInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan IdleInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly MessageThrottle _failures = new(TimeProvider.System, TimeSpan.FromMinutes(1));
-    private Task _running = Task.CompletedTask;
-    private int _requests;
+    private Task? _running;
 
-    /// <summary>Reports that a query has found an index incomplete, which may have been dropped.</summary>
-    public void RequestCheck() => Interlocked.Increment(ref _requests);
-
-    public void Participate(ISiloLifecycle observer)
-    {
-        // Between the start of the membership table and this silo's row.
-        observer.Subscribe(nameof(DeclaringSilos), ServiceLifecycleStage.RuntimeGrainServices + 1, token =>
-            StartRetries.Run(() => silos.Declare(token), StartRetries.IsOutageOrShortage, logger, token));
-        observer.Subscribe(nameof(IndexMaintenance), ServiceLifecycleStage.ApplicationServices, Start, Stop);
-    }
+    // Grains are activated after this stage, and deactivated before it stops.
+    public void Participate(ISiloLifecycle observer) =>
+        observer.Subscribe(nameof(IndexMaintenance), ServiceLifecycleStage.ApplicationServices - 1, Start, Stop);
 
     public void Dispose() => _stopping.Cancel();
 
     [LoggerMessage(1, LogLevel.Warning, "Cannot complete the {Index}; retrying: {Reason}{Suppressed}")]
     private static partial void LogFailed(ILogger logger, StateIndex index, string reason, string suppressed);
 
-    private Task Start(CancellationToken cancellationToken)
+    [LoggerMessage(2, LogLevel.Information, "The silo waits for the {Index}, which {Obstacle}")]
+    private static partial void LogWaiting(ILogger logger, StateIndex index, string obstacle);
+
+    private async Task Start(CancellationToken cancellationToken)
     {
-        _running = Task.WhenAll(indexes.Select(index => Task.Run(() => Run(index, _stopping.Token), CancellationToken.None)));
-        return Task.CompletedTask;
+        foreach (var index in indexes)
+        {
+            services.GetRequiredService<IndexCoverage>().Require(index);
+        }
+
+        await Retry(async () =>
+        {
+            await Task.WhenAll(indexes.Select(index => definitions.Choose(index, cancellationToken)));
+            await services.GetRequiredService<ReleasedIndexes>().Declare(indexes, cancellationToken);
+            return await follower.Restart(compacted: 0, cancellationToken);
+        });
+
+        var stopping = _stopping.Token;
+        _running = Task.Run(
+            () => Task.WhenAll([follower.Run(stopping), .. indexes.Select(Maintain), .. indexes.Select(index => Repeat(index, Repair))]),
+            CancellationToken.None);
+        await Task.WhenAll(indexes.Select(index => Retry(() => AwaitBuilt(index, cancellationToken))));
+
+        Task<T> Retry<T>(Func<Task<T>> step) =>
+            Task.Run(() => StartRetries.Run(step, StartRetries.IsOutageOrShortage, logger, cancellationToken), cancellationToken);
+    }
+
+    // The silo joins only when it responds to queries, so that a deployment refuses none. A first build does not delay it.
+    private async Task<bool> AwaitBuilt(StateIndex index, CancellationToken cancellationToken)
+    {
+        var start = Stopwatch.GetTimestamp();
+        var progress = new MessageThrottle(TimeProvider.System, AdvanceInterval);
+        while (await reader.Inspect(index, cancellationToken) is ({ IsBuilt: true }, { } obstacle, IsBlocked: false))
+        {
+            if (Stopwatch.GetElapsedTime(start) > StopTimeout && progress.TryPass())
+            {
+                LogWaiting(logger, index, obstacle);
+            }
+
+            await Task.Delay(Tick, cancellationToken);
+        }
+
+        return true;
     }
 
     private async Task Stop(CancellationToken cancellationToken)
     {
+        if (_running is null)
+        {
+            return;
+        }
+
+        // The next start then has nothing to replay.
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(StopTimeout);
+        Task advancing = Task.WhenAll(indexes.Select(index => Task.Run(() => TryAdvance(index, TimeSpan.Zero, timeout.Token), timeout.Token)));
+        await advancing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _stopping.CancelAsync();
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private async Task Run(StateIndex index, CancellationToken cancellationToken)
+    private Task Maintain(StateIndex index)
     {
         var advances = new MessageThrottle(TimeProvider.System, AdvanceInterval);
-        (MembershipVersion, int)? settled = null;
-        for (var failures = 0; ; await Task.Delay(Delays.After(failures + 1), cancellationToken))
+        var cleanups = new MessageThrottle(TimeProvider.System, IdleInterval);
+        var isComplete = false;
+        return Repeat(index, async (_, cancellationToken) =>
         {
-            var current = (membership.CurrentSnapshot.Version, Volatile.Read(ref _requests));
-            if (current == settled && !(advances.TryPass() && index.TakeWrites()))
+            if (!index.Changes.TakeCheck() && isComplete && !advances.TryPass())
             {
-                continue;
+                return;
             }
 
+            isComplete = false;
+            if (!await TryAdvance(index, AdvanceInterval, cancellationToken))
+            {
+                await ActivatorUtilities.CreateInstance<IndexPass>(services, index).Run(cancellationToken);
+                return;
+            }
+
+            (isComplete, index.Changes.Failure) = (true, null);
+            if (cleanups.TryPass())
+            {
+                await entries.Duplicates(index, cancellationToken);
+                await definitions.DeleteUnused(index, cancellationToken);
+            }
+        });
+    }
+
+    // Returns false if the index needs a pass. All silos advance the record, so each skips one that is recent.
+    private async Task<bool> TryAdvance(StateIndex index, TimeSpan minAge, CancellationToken cancellationToken)
+    {
+        var read = await client.RangeAsync(keys.Record(index), cancellationToken: cancellationToken);
+        var record = IndexRecord.Of(read.KeyValues.SingleOrDefault());
+        var age = (DateTimeOffset.UtcNow - record.UsedAt).Duration();
+        var hasChanges = follower.LastChange > record.Revision || minAge == TimeSpan.Zero;
+        if (record.Revision >= index.Changes.From && age >= (hasChanges ? minAge : IdleInterval))
+        {
+            await follower.Reach(read.Revision, isMarked: false, cancellationToken);
+            var settled = index.Changes.Settled(follower.Revision);
+
+            // A gap may have opened meanwhile.
+            var advanced = record with { Revision = Math.Max(record.Revision, settled), IsBuilt = true, PassRevision = 0, Error = null };
+            await (record.Revision >= index.Changes.From ? advanced.TrySave(client, keys.Record(index), index, cancellationToken) : Task.CompletedTask);
+        }
+
+        return record.Revision >= index.Changes.From;
+    }
+
+    private Task Repair(StateIndex index, CancellationToken cancellationToken)
+    {
+        var byState = index.Changes.TakePending().GroupBy(suspect => keys.Parse(index, suspect.Entry).State).ToList();
+        var parallel = new ParallelOptions { MaxDegreeOfParallelism = ConcurrentRepairs, CancellationToken = cancellationToken };
+        return byState is [] ? Task.CompletedTask : Parallel.ForEachAsync(byState, parallel, async (state, token) =>
+        {
+            string[] values = [.. state.Select(suspect => keys.Parse(index, suspect.Entry).Value)];
+            if (await entries.Repair(index, state.Key, values, token) is ({ IsUnreadable: false }, var revision))
+            {
+                index.Changes.MarkRepaired(state, revision);
+            }
+        });
+    }
+
+    private async Task Repeat(StateIndex index, Func<StateIndex, CancellationToken, Task> step)
+    {
+        var stopping = _stopping.Token;
+        for (var failures = 0; ; await Task.Delay(Delays.After(failures + 1), stopping))
+        {
             try
             {
-                settled = null;
-                settled = await Step(index, cancellationToken) ? current : null;
+                await step(index, stopping);
                 failures = 0;
             }
-            catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+            catch (Exception exception) when (!stopping.IsCancellationRequested)
             {
                 failures++;
+                index.Changes.Failure = exception.Message;
                 if (_failures.TryPass(out var suppressed))
                 {
                     LogFailed(logger, index, exception.Message, suppressed);
                 }
             }
         }
-    }
-
-    // Returns true if nothing is left to do until the cluster changes.
-    private async Task<bool> Step(StateIndex index, CancellationToken cancellationToken)
-    {
-        var review = await silos.Review(cancellationToken);
-        var coverage = review.Coverage[index];
-        if (coverage.SiloWithout is not null || coverage == Coverage.DuringMove)
-        {
-            return true;
-        }
-
-        var stored = await client.GetAsync(keys.Record(index), cancellationToken);
-        var record = IndexRecord.Of(stored);
-        if (record.Revision < coverage.Since)
-        {
-            await ActivatorUtilities.CreateInstance<IndexPass>(services, index).Run(coverage.Since, cancellationToken);
-            return false;
-        }
-
-        if (record.Revision >= review.Revision)
-        {
-            return true;
-        }
-
-        var duplicates = await StillHeld(index, record, cancellationToken);
-        var advanced = new IndexRecord { Revision = review.Revision, Kind = record.Kind ?? index.Kind, Duplicates = duplicates };
-        var written = await client.Txn().If(When.ModRevision(keys.Record(index)) == stored!.ModRevision)
-            .Then(Op.Put(keys.Record(index), advanced.Encode()))
-            .CommitAsync(cancellationToken);
-        return written.HasSucceeded;
-    }
-
-    // The record must not keep a string that no state has any more. The text of another kind does not determine its entries.
-    private async Task<string[]> StillHeld(StateIndex index, IndexRecord record, CancellationToken cancellationToken)
-    {
-        if (record.Kind != IndexValues.TextKind || record.Duplicates is [])
-        {
-            return record.Duplicates;
-        }
-
-        var counts = record.Duplicates.Select(
-            value => Op.Range(KeyRange.Prefix(keys.Entries(index, IndexValues.Encode(value))), new RangeOptions { CountOnly = true }));
-        var read = await client.Txn().Then([.. counts]).CommitAsync(cancellationToken);
-        return [.. record.Duplicates.Where((_, i) => read.Results[i].Range!.Count > 0)];
     }
 }

@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-using System.Globalization;
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Storage;
@@ -9,165 +7,191 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
 
-/// <summary>Writes the entries of the states that are newer than an index's record. The record has its position, so it resumes.</summary>
+/// <summary>Repairs the entries of all states that are newer than an index's record, when no follower has seen their changes.</summary>
+/// <remarks>It scans the entries, and then the states. The record has its position, so it resumes.</remarks>
 internal sealed partial class IndexPass(
-    StateIndex index, IGranaryClient client, IndexKeys keys, IndexEntries entries, StoredStates states, StateTypes types,
-    ILogger<IndexPass> logger)
+    StateIndex index, IEnumerable<StateIndex> all, IGranaryClient client, IndexKeys keys, IndexEntries entries, StoredStates states,
+    StateContents contents, StateFollower follower, ILogger<IndexPass> logger)
 {
-    private const int MaxListedDuplicates = 100;
-    private const int ConcurrentStates = 200;
+    private const int PageSize = 2000;
 
-    private static readonly RangeOptions Page = new() { Limit = 2000, KeysOnly = true };
+    private static readonly RangeOptions KeysOnly = new() { KeysOnly = true };
     private static readonly TimeSpan LockTime = TimeSpan.FromSeconds(10);
 
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
-    private readonly ConcurrentQueue<string> _duplicates = new();
+    private readonly ReadWindow _window = new();
 
-    /// <summary>Returns when the record has reached a revision or a pass has ended, or if another silo is at work.</summary>
-    public async Task Run(long wanted, CancellationToken cancellationToken)
+    public static string Remedy(GrainId grain, string error) => $"Change or clear the state of {grain}, or change the index. {error}";
+
+    /// <summary>Lists the states from a key on that an index may cover. The next key is null at the end.</summary>
+    public static async Task<(List<KeyValue> States, Bytes? Next)> ListStates(
+        StateIndex index, IGranaryClient client, StoredStates states, StateContents contents, KeyRange range, CancellationToken token)
     {
-        // The lock only saves work, because each write of the record is conditional.
-        await using var held = await client.TryLockAsync(keys.BuildLock(index), LockTime, cancellationToken);
-        var read = await client.RangeAsync(keys.Record(index), cancellationToken: cancellationToken);
-        var record = IndexRecord.Of(read.KeyValues.SingleOrDefault());
-        if (held is null || record.Revision >= wanted)
-        {
-            return;
-        }
-
-        var isFirst = record.Revision == 0;
-        var progress = new MessageThrottle(TimeProvider.System, TimeSpan.FromSeconds(10));
-        var revision = read.KeyValues.SingleOrDefault()?.ModRevision ?? 0;
-        record = record.PassRevision > 0 ? record : record with { PassRevision = read.Revision, IndexedStates = 0 };
-
-        // The record is stored before the first entry, so that a drop of the index makes the next write of the record fail.
-        while (await TrySave() && record.PassRevision > 0)
-        {
-            if ((isFirst || record.IndexedStates > 0) && progress.TryPass())
-            {
-                LogProgress(logger, index, record.IndexedStates);
-            }
-
-            try
-            {
-                record = await IndexPage(record, cancellationToken);
-            }
-            catch (UnindexableStateException exception)
-            {
-                record = record with { Error = exception.Message };
-                await TrySave();
-                throw;
-            }
-        }
-
-        if (isFirst && record.PassRevision == 0)
-        {
-            LogBuilt(logger, index, record.IndexedStates);
-        }
-
-        async Task<bool> TrySave()
-        {
-            var txn = client.Txn().If(When.ModRevision(keys.Record(index)) == revision).Then(Op.Put(keys.Record(index), record.Encode()));
-            if (isFirst && record.PassRevision == 0)
-            {
-                // No running silo has another definition of the index.
-                var all = keys.AllDefinitions(index.StateType, index.Name);
-                var own = keys.AllOf(index);
-                txn.Then(Op.Delete(KeyRange.Between(all.Key, own.Key)), Op.Delete(KeyRange.Between(own.End, all.End)));
-            }
-
-            var saved = await txn.CommitAsync(cancellationToken);
-            revision = saved.Revision;
-            return saved.HasSucceeded;
-        }
-    }
-
-    [LoggerMessage(1, LogLevel.Information, "Building the {Index}: {Count} states so far.")]
-    private static partial void LogProgress(ILogger logger, StateIndex index, long count);
-
-    [LoggerMessage(2, LogLevel.Information, "The {Index} is built, from {Count} states.")]
-    private static partial void LogBuilt(ILogger logger, StateIndex index, long count);
-
-    [LoggerMessage(3, LogLevel.Warning, "{Grain} and {Other} have the same value in the unique {Index}. Change one of them.")]
-    private static partial void LogDuplicate(ILogger logger, GrainId grain, GrainId other, StateIndex index);
-
-    private async Task<IndexRecord> IndexPage(IndexRecord record, CancellationToken cancellationToken)
-    {
-        var all = KeyRange.Prefix(keys.States);
-        var page = await client.RangeAsync(KeyRange.Between(record.NextKey ?? all.Key, all.End), Page, cancellationToken);
-        List<(Bytes Key, StateAddress Address)> changed = [];
+        var page = await client.RangeAsync(range, KeysOnly with { Limit = PageSize }, token);
+        List<KeyValue> covered = [];
         Bytes next = default;
         foreach (var listed in page.KeyValues)
         {
-            next = (byte[])[.. listed.Key.Span, 0];
+            next = After(listed.Key);
             if (states.Parse(listed.Key) is not { } address)
             {
                 continue;
             }
 
-            if (!await types.HasType(index, listed.Key, address, cancellationToken))
+            if (contents.DeclaredTypeOf(address) is { } type && !index.MayCover(type))
             {
                 next = KeyRange.Prefix(states.FolderOf(address)).End;
             }
-            else if (listed.ModRevision > record.Revision)
+            else
             {
-                changed.Add((listed.Key, address));
+                covered.Add(listed);
             }
         }
 
-        var parallel = new ParallelOptions { MaxDegreeOfParallelism = ConcurrentStates, CancellationToken = cancellationToken };
-        await Parallel.ForEachAsync(changed, parallel, (state, token) => IndexState(state.Key, state.Address, token));
-        record = record with
-        {
-            NextKey = next.ToArray(),
-            IndexedStates = record.IndexedStates + changed.Count,
-            Error = null,
-            Kind = record.Kind ?? index.Kind,
-            Duplicates = [.. record.Duplicates.Union(_duplicates).Take(MaxListedDuplicates)],
-        };
-        _duplicates.Clear();
-        return page.HasMore ? record : record with { Revision = record.PassRevision, PassRevision = 0, NextKey = null };
+        return (covered, page.HasMore ? next : default(Bytes?));
     }
 
-    // The state may change meanwhile. Its writer adds the entries of its new values, and those of lost values are only hints.
-    private async ValueTask IndexState(Bytes key, StateAddress address, CancellationToken cancellationToken)
+    /// <summary>Returns when a pass has ended or none is needed, or if another silo is at work.</summary>
+    public async Task Run(CancellationToken cancellationToken)
     {
-        var stored = await address.Storage.Read(key, cancellationToken);
-        foreach (var values in ValuesOf(address, stored).Chunk(StoreWrite.MaxOperations / 2))
-        {
-            await Write(key, address, values, cancellationToken);
-        }
-    }
-
-    private async Task Write(Bytes key, StateAddress address, KeyValuePair<string, object>[] values, CancellationToken cancellationToken)
-    {
-        var added = Array.ConvertAll(values, value => keys.Entry(index, value.Key, key));
-        Bytes[] claims = index.IsUnique ? Array.ConvertAll(values, value => keys.Entries(index, value.Key)) : [];
-        var puts = added.Select(static entry => Op.Put(entry, default));
-        var counts = claims.Select(static claim => Op.Range(KeyRange.Prefix(claim), new RangeOptions { CountOnly = true }));
-        var write = new StoreWrite(key, 3 * added.Sum(static entry => entry.Length), [.. puts, .. counts]) { Claims = claims };
-        var written = await _batcher.Write(write, cancellationToken);
-        foreach (var ((encoded, value), count) in values.Zip(written.Results.Skip(added.Length)))
-        {
-            if (count.Range!.Count > 1 && await entries.FindOtherHolder(index, encoded, key, cancellationToken) is { } other)
-            {
-                _duplicates.Enqueue(Convert.ToString(value, CultureInfo.InvariantCulture)!);
-                LogDuplicate(logger, address.Grain, other, index);
-            }
-        }
-    }
-
-    private Dictionary<string, object> ValuesOf(StateAddress address, KeyValue? stored)
-    {
+        // The lock only saves work, because each write of the record is conditional. A full store grants no lease.
+        IAsyncDisposable? held = null;
         try
         {
-            return index.ValuesOf(index.Deserialize(address.Storage, stored));
+            held = await client.TryLockAsync(keys.BuildLock(index), LockTime, cancellationToken);
+            if (held is null)
+            {
+                return;
+            }
         }
-        catch (Exception exception) when (exception is not OutOfMemoryException)
+        catch (GranaryException exception) when (exception.Reason == FailureReason.StoreFull)
         {
-            throw new UnindexableStateException($"Change or clear the state of {address.Grain}, or change the index. {exception.Message}");
+            // The pass runs without the lock.
+        }
+
+        await using (held)
+        {
+            await Scan(cancellationToken);
         }
     }
 
-    private sealed class UnindexableStateException(string message) : Exception(message);
+    [LoggerMessage(1, LogLevel.Information, "{Action} the {Index}: {Count} states so far.")]
+    private static partial void LogProgress(ILogger logger, string action, StateIndex index, long count);
+
+    [LoggerMessage(2, LogLevel.Information, "The {Index} is built, from {Count} states.")]
+    private static partial void LogBuilt(ILogger logger, StateIndex index, long count);
+
+    private static Bytes After(Bytes key) => (byte[])[.. key.Span, 0];
+
+    private async Task Scan(CancellationToken cancellationToken)
+    {
+        var read = await client.RangeAsync(keys.Record(index), cancellationToken: cancellationToken);
+        IndexRecord? record = IndexRecord.Of(read.KeyValues.SingleOrDefault());
+        if (record.Revision >= index.Changes.From)
+        {
+            return;
+        }
+
+        var wasBuilt = record.IsBuilt;
+        var progress = new MessageThrottle(TimeProvider.System, TimeSpan.FromSeconds(10));
+        record = record.PassRevision > 0 ? record : record with { PassRevision = read.Revision, NextKey = null, IndexedStates = 0 };
+
+        // The record is stored before the first entry, so that a drop of the index makes the next write of the record fail.
+        while ((record = await record.TrySave(client, keys.Record(index), index, cancellationToken)) is { PassRevision: > 0 })
+        {
+            if ((!wasBuilt || record.IndexedStates > 0) && progress.TryPass())
+            {
+                LogProgress(logger, wasBuilt ? "Checking" : "Building", index, record.IndexedStates);
+            }
+
+            var isAtStates = record.NextKey is { } next && next.AsSpan().StartsWith(keys.States.Span);
+            record = await (isAtStates ? ScanStates(record, cancellationToken) : ScanEntries(record, cancellationToken));
+        }
+
+        if (!wasBuilt && record is { IsBuilt: true })
+        {
+            LogBuilt(logger, index, record.IndexedStates);
+        }
+    }
+
+    private async Task<IndexRecord> ScanEntries(IndexRecord record, CancellationToken cancellationToken)
+    {
+        var range = KeyRange.Prefix(keys.Entries(index, ""));
+        range = KeyRange.Between(record.NextKey ?? range.Key, range.End);
+        var page = await client.RangeAsync(range, KeysOnly with { Limit = PageSize }, cancellationToken);
+        var byState = page.KeyValues.Select(entry => keys.Parse(index, entry.Key)).GroupBy(static one => one.State, static one => one.Value);
+        var outdated = await Task.WhenAll(byState.Select(async state =>
+        {
+            var read = await _batcher.Write(new StoreWrite(state.Key, 0, Op.Range(state.Key, KeysOnly)), cancellationToken);
+            return read.Results[0].Range!.KeyValues is [var stored] && stored.ModRevision <= record.Revision ? null : state;
+        }));
+        await InWindows([.. outdated.OfType<IGrouping<Bytes, string>>()], async state =>
+            (await entries.Repair(index, state.Key, [.. state], cancellationToken)).State);
+        return record with { NextKey = (page.HasMore ? After(page.KeyValues[^1].Key) : keys.States).ToArray() };
+    }
+
+    private async Task<IndexRecord> ScanStates(IndexRecord record, CancellationToken cancellationToken)
+    {
+        var range = KeyRange.Between(record.NextKey!, KeyRange.Prefix(keys.States).End);
+        var (listed, next) = await ListStates(index, client, states, contents, range, cancellationToken);
+        var changed = listed.FindAll(state => state.ModRevision > record.Revision);
+        IndexRecord? blocked = null;
+        await InWindows(changed, async listed =>
+        {
+            var (state, _) = await entries.Repair(index, listed.Key, record.IsBuilt ? [] : null, cancellationToken);
+            if ((state.Error ?? await ExcessOf(listed.Key, state, cancellationToken)) is { } reason)
+            {
+                blocked = record with { Error = Remedy(states.Parse(listed.Key)!.Grain, reason), BlockingState = listed.Key.ToArray() };
+            }
+
+            return state;
+        });
+        if (blocked is not null)
+        {
+            await blocked.TrySave(client, keys.Record(index), index, cancellationToken);
+            throw new InvalidOperationException(blocked.Error);
+        }
+
+        record = record with { NextKey = next?.ToArray(), IndexedStates = record.IndexedStates + changed.Count, Error = null, BlockingState = null };
+        return next is null ? await Finish(record, cancellationToken) : record;
+    }
+
+    // The grain could not save such a state again.
+    private async Task<string?> ExcessOf(Bytes key, StateValues state, CancellationToken cancellationToken)
+    {
+        if (state.Values.Count < 2)
+        {
+            return null;
+        }
+
+        var stored = await _batcher.Get(key, cancellationToken);
+        var values = await contents.ValuesOf([.. all], states.Parse(key)!, stored, revision: 0, cancellationToken);
+        var count = values.Sum(static ofIndex => ofIndex.Values.Count);
+        return count > StateIndex.MaxValues ? $"It has {count} indexed values, and the limit is {StateIndex.MaxValues}." : null;
+    }
+
+    // If this silo has followed the changes since the pass began, the record reaches the present, and so suffices for every silo.
+    private async Task<IndexRecord> Finish(IndexRecord record, CancellationToken cancellationToken)
+    {
+        var now = await client.RangeAsync(keys.Mark, cancellationToken: cancellationToken);
+        await follower.Reach(now.Revision, now.KeyValues.SingleOrDefault()?.ModRevision == now.Revision, cancellationToken);
+        var settled = index.Changes.Settled(follower.Revision);
+        var hasFollowed = index.Changes.From <= record.PassRevision;
+        return record with
+        {
+            Revision = hasFollowed ? Math.Max(settled, record.PassRevision) : record.PassRevision,
+            IsBuilt = record.IsBuilt || hasFollowed,
+            PassRevision = 0,
+        };
+    }
+
+    private async Task InWindows<T>(List<T> items, Func<T, Task<StateValues>> repair)
+    {
+        for (var at = 0; at < items.Count;)
+        {
+            var part = items.GetRange(at, Math.Min(_window.Count, items.Count - at));
+            _window.Adapt((await Task.WhenAll(part.Select(repair))).Max(static state => state.Bytes));
+            at += part.Count;
+        }
+    }
 }

@@ -1,120 +1,191 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Globalization;
 using Granary.Client;
 using Granary.Orleans.Batching;
-using Granary.Orleans.Clustering;
 using Granary.Orleans.Storage;
-using Microsoft.Extensions.Options;
-using Orleans;
-using Orleans.Configuration;
+using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
 
-/// <summary>Reads entries, but only from an index that is complete at the revision of the read.</summary>
-internal sealed class IndexReader(
-    IGranaryClient client, IndexKeys keys, DeclaringSilos silos, IndexMaintenance maintenance, IMembershipTable table,
-    IClusterMembershipService membership, IOptions<ClusterOptions> cluster)
+/// <summary>Reads entries, but only if this silo knows which of them are suspect at the revision of the read.</summary>
+internal sealed partial class IndexReader(
+    IGranaryClient client, IndexKeys keys, StateFollower follower, StoredStates states, IndexEntries entries, ILogger<IndexReader> logger)
 {
-    // It covers the check after a start, and the build of a small index.
+    // It covers the build of a small index, and a follower that lags.
     private static readonly TimeSpan WaitTime = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
     private static readonly RangeOptions KeysOnly = new() { KeysOnly = true };
+    private static readonly RangeOptions CountOnly = new() { CountOnly = true };
 
     // Concurrent queries share a txn, and so the reads that show whether the index is complete.
-    private readonly ConcurrentDictionary<StateIndex, BatchQueue<Operation, Listing>> _queues = new();
-    private readonly string _membershipVersion = new MembershipKeys(cluster.Value.ClusterId).Version;
+    private readonly ConcurrentDictionary<StateIndex, Reads> _reads = new();
 
-    /// <summary>Reads the first entries of a range, for a query whose values are of a <paramref name="kind"/>.</summary>
+    /// <summary>Reads a range of entries.</summary>
     /// <exception cref="IndexNotReadyException">The index may be incomplete.</exception>
-    public async Task<RangeResult> Read(StateIndex index, KeyRange range, char? kind, int limit, CancellationToken cancellationToken)
+    public async Task<IndexRead> Read(StateIndex index, KeyRange range, RangeOptions options, CancellationToken cancellationToken)
+    {
+        if (!await states.AreAllHere(cancellationToken))
+        {
+            throw new IndexNotReadyException($"The {index} is not ready, because {IMoveStatus.Reason}");
+        }
+
+        return (await Read(index, range, options, claimant: null, cancellationToken))!;
+    }
+
+    /// <summary>Returns the states that a foreign writer may have given a value. The first build of an index has none.</summary>
+    /// <exception cref="IndexNotReadyException">Another state may have the value, although the index does not show it.</exception>
+    public async Task<IEnumerable<Bytes>> SuspectedHolders(StateIndex index, string value, Bytes claimant, CancellationToken token)
+    {
+        var read = await Read(index, KeyRange.Prefix(keys.Entries(index, value)), CountOnly, claimant, token);
+        return (read?.Suspects ?? []).Select(entry => keys.Parse(index, entry).State).Where(state => state != claimant);
+    }
+
+    public async Task<IndexStatus> StatusOf(StateIndex index, CancellationToken cancellationToken)
+    {
+        var (record, obstacle, _) = await Inspect(index, cancellationToken);
+        obstacle = await states.AreAllHere(cancellationToken) ? obstacle : $"is not ready, because {IMoveStatus.Reason}";
+        var duplicates = record.ModRevision > 0 ? await entries.Duplicates(index, cancellationToken) : [];
+        var description = obstacle ?? (duplicates is [] ? "is complete." : "is complete, but several states have the same value.");
+        return new IndexStatus(obstacle is null, $"The {index} {description}", duplicates);
+    }
+
+    /// <summary>Returns the index's record, why the index does not respond if so, and whether waiting would not help.</summary>
+    public async Task<(IndexRecord Record, string? Obstacle, bool IsBlocked)> Inspect(StateIndex index, CancellationToken cancellationToken)
+    {
+        var listing = await ReadsOf(index).Run(Op.Range(keys.Mark, CountOnly), keys.Mark, cancellationToken);
+        var obstacle = await ObstacleOf(index, listing, WaitTime, claimant: null, cancellationToken);
+        return (listing.Record, obstacle, IsBlocked(index, listing.Record) || index.Changes.Failure is not null || follower.Failure is not null);
+    }
+
+    /// <summary>Reports an entry that disagrees with its state, although it is not suspect. A pass then checks the whole index.</summary>
+    public async Task<IndexNotReadyException> Distrust(StateIndex index, IndexRead read, Bytes state, CancellationToken cancellationToken)
+    {
+        var grain = states.Parse(state)?.Grain;
+        if (await read.Record.Distrusted().TrySave(client, keys.Record(index), index, cancellationToken) is not null)
+        {
+            LogDistrusted(logger, index, grain);
+        }
+
+        index.Changes.RequestCheck();
+        return new IndexNotReadyException($"The {index} is being checked, because an entry does not agree with the state of {grain}.");
+    }
+
+    [LoggerMessage(
+        1,
+        LogLevel.Warning,
+        "Checking the whole {Index}, because an entry does not agree with the state of {Grain}. Its selector must depend only on what " +
+        "is stored, and no other program may change its keys.")]
+    private static partial void LogDistrusted(ILogger logger, StateIndex index, GrainId? grain);
+
+    private static bool IsBlocked(StateIndex index, IndexRecord record) => (record.Error ?? index.Changes.Rejection) is not null;
+
+    // Returns null for a claim during the first build.
+    private async Task<IndexRead?> Read(
+        StateIndex index, KeyRange range, RangeOptions options, Bytes? claimant, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
-        var listing = Op.Range(range, new RangeOptions { Limit = limit, KeysOnly = true });
-        var bytes = range.Key.Length + range.End.Length;
         while (true)
         {
-            var (status, record, read) = await _queues.GetOrAdd(index, NewQueue).Run(listing, range.Key, bytes, cancellationToken);
-            if (status.IsComplete)
+            var listing = await ReadsOf(index).Run(Op.Range(range, options), range.Key, cancellationToken);
+            if (claimant is not null && !listing.Record.IsBuilt)
             {
-                return kind is { } asked && (record.Kind ?? index.Kind) is { } held && held != asked
-                    ? throw new ArgumentException(
-                        $"The {index} has {IndexValues.DescribeKind(held)}, but the query has {IndexValues.DescribeKind(asked)}.")
-                    : read;
+                return null;
             }
 
-            var isBlocked = record.Error is not null || silos.Latest?.Coverage[index].SiloWithout is not null;
-            if (isBlocked || Stopwatch.GetElapsedTime(start) > WaitTime)
+            var obstacle = await ObstacleOf(index, listing, WaitTime - Stopwatch.GetElapsedTime(start), claimant, cancellationToken);
+            if (obstacle is null && index.Changes.SuspectsAt(listing.Entries.Revision, range) is { } suspects)
             {
-                throw new IndexNotReadyException(status.Description);
+                return new IndexRead(listing.Entries, listing.Record, suspects);
             }
 
-            await Task.Delay(PollInterval, cancellationToken);
+            if (obstacle is not null && (IsBlocked(index, listing.Record) || Stopwatch.GetElapsedTime(start) > WaitTime))
+            {
+                // The grain whose state blocks a pass must be able to correct it.
+                var isOwnFault = claimant is { } own && listing.Record.BlockingState is { } blocking && own == blocking;
+                return isOwnFault ? null : throw new IndexNotReadyException($"The {index} {obstacle}");
+            }
+
+            await (obstacle is null ? Task.CompletedTask : Task.Delay(PollInterval, cancellationToken));
         }
     }
 
-    public async Task<IndexStatus> StatusOf(StateIndex index, CancellationToken cancellationToken) =>
-        (await ReadWithStatus(index, [], cancellationToken)).Status;
-
-    private static IndexStatus Describe(StateIndex index, IndexRecord record, Coverage? coverage, long recovered)
+    private async ValueTask<string?> ObstacleOf(
+        StateIndex index, Listing listing, TimeSpan patience, Bytes? claimant, CancellationToken cancellationToken)
     {
-        var isComplete = record.Revision >= coverage?.Since && record.Revision >= recovered;
-        var description = coverage switch
+        var (record, changes) = (listing.Record, index.Changes);
+        if (IsCovered() && follower.Revision < listing.Entries.Revision && !await TryReach(listing, patience, cancellationToken))
         {
-            _ when isComplete => "is complete.",
-            null => "is not ready, because this silo has not started.",
-            { SiloWithout: { } silo } => $"is not ready while the silo {silo} runs, which does not have the same declaration.",
-            _ when coverage == Coverage.DuringMove => $"is not ready, because {IMoveStatus.Reason}",
-            _ when record.Error is not null => $"cannot be built. {record.Error}",
-            _ => $"is being built: {record.IndexedStates} states so far.",
-        };
-        return new IndexStatus(isComplete, $"The {index} {description}", record.Duplicates);
+            return $"has not caught up with the changes of the states{(follower.Failure is { } failure ? $": {failure}" : ".")}";
+        }
+
+        if (IsCovered())
+        {
+            var mayReplace = claimant is { } own && changes.IsRejected(own);
+            return changes.Rejection is { } rejection && !mayReplace ? $"is incomplete. {rejection}" : null;
+        }
+
+        changes.RequestCheck();
+        var action = record.IsBuilt ? "checked" : "built";
+        return record.Error is { } error
+            ? $"cannot be {action}. {error}"
+            : $"is being {action}: {record.IndexedStates} states so far. {changes.Failure}".TrimEnd();
+
+        bool IsCovered() => record.Revision >= changes.From && record.Fingerprint == index.Fingerprint;
     }
 
-    private BatchQueue<Operation, Listing> NewQueue(StateIndex index)
+    private async Task<bool> TryReach(Listing listing, TimeSpan patience, CancellationToken cancellationToken)
     {
-        return new(ReadOne, ReadAll, () => client.Txn().Calls.CallTimeout, TimeProvider.System);
-
-        async Task<Listing> ReadOne(Operation listing, CancellationToken token) => (await ReadAll([listing], token)).Single();
-
-        async Task<IEnumerable<Listing>> ReadAll(IEnumerable<Operation> listings, CancellationToken token)
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(patience > PollInterval ? patience : PollInterval);
+        try
         {
-            Operation[] all = [.. listings];
-            var (status, record, read) = await ReadWithStatus(index, all, token);
-            return read.Results.Take(all.Length).Select(result => new Listing(status, record, result.Range!));
+            await follower.Reach(listing.Entries.Revision, listing.IsMarked, timeout.Token);
+            return true;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return false;
         }
     }
 
-    // A silo without the index may have joined, and written, before this one is notified. Granary's own table shows that in the same txn.
-    private async Task<(IndexStatus Status, IndexRecord Record, TxnResult Read)> ReadWithStatus(
-        StateIndex index, Operation[] operations, CancellationToken cancellationToken)
+    private Reads ReadsOf(StateIndex index) =>
+        _reads.TryGetValue(index, out var reads) ? reads : _reads.GetOrAdd(index, new Reads(client, keys.Record(index), keys.Mark));
+
+    private sealed record Listing(RangeResult Entries, IndexRecord Record, bool IsMarked);
+
+    private sealed class Reads
     {
-        while (true)
+        private readonly IGranaryClient _client;
+        private readonly Operation[] _status;
+        private readonly BatchQueue<Operation, Listing> _queue;
+
+        // Parsing it for each query would take as long as the read.
+        private IndexRecord _record = new();
+
+        public Reads(IGranaryClient client, Bytes record, Bytes mark)
         {
-            var review = silos.Latest;
-            var txn = client.Txn().Then(operations).Then(Op.Range(keys.Record(index)), Op.Range(keys.Recoveries, KeysOnly));
-            var hasOwnTable = table is GranaryMembershipTable;
-            var read = await (hasOwnTable ? txn.Then(Op.Range(_membershipVersion)) : txn).CommitAsync(cancellationToken);
-            var version = hasOwnTable && read.Results[^1].Range!.KeyValues is [var stored]
-                ? long.Parse(stored.Value.Span, CultureInfo.InvariantCulture)
-                : membership.CurrentSnapshot.Version.Value;
-            if (version > review?.Version && (await silos.Review(cancellationToken)).Version > review.Version)
-            {
-                continue;
-            }
+            _client = client;
+            _status = [Op.Range(record), Op.Range(mark, KeysOnly)];
+            _queue = new(ReadOne, ReadAll, () => client.Txn().Calls.CallTimeout, TimeProvider.System);
+        }
 
-            var record = IndexRecord.Of(read.Results[operations.Length].Range!.KeyValues.SingleOrDefault());
-            var recovered = read.Results[operations.Length + 1].Range!.KeyValues.SingleOrDefault()?.ModRevision ?? 0;
-            var status = Describe(index, record, review?.Coverage[index], recovered);
-            if (!status.IsComplete && review?.Coverage[index].SiloWithout is null)
-            {
-                maintenance.RequestCheck();
-            }
+        public Task<Listing> Run(Operation listing, Bytes key, CancellationToken token) => _queue.Run(listing, key, 2 * key.Length, token);
 
-            return (status, record, read);
+        private async Task<Listing> ReadOne(Operation listing, CancellationToken token) => (await ReadAll([listing], token)).Single();
+
+        private async Task<IEnumerable<Listing>> ReadAll(IEnumerable<Operation> listings, CancellationToken token)
+        {
+            var read = await _client.Txn().Then([.. _status, .. listings]).CommitAsync(token);
+            var (stored, record) = (read.Results[0].Range!.KeyValues.SingleOrDefault(), _record);
+            _record = record = record.ModRevision == stored?.ModRevision ? record : IndexRecord.Of(stored);
+            var isMarked = read.Results[1].Range!.KeyValues.SingleOrDefault()?.ModRevision == read.Revision;
+            return read.Results.Skip(_status.Length).Select(result => new Listing(result.Range! with { Revision = read.Revision }, record, isMarked));
         }
     }
-
-    private sealed record Listing(IndexStatus Status, IndexRecord Record, RangeResult Entries);
 }
+
+/// <param name="Entries">The stored entries.</param>
+/// <param name="Record">The index's record at the same revision.</param>
+/// <param name="Suspects">The entries of the range that may be missing or outdated at that revision.</param>
+internal sealed record IndexRead(RangeResult Entries, IndexRecord Record, Bytes[] Suspects);

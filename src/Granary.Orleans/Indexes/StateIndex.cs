@@ -1,23 +1,21 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
-using Granary.Client;
-using Granary.Orleans.Storage;
+using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
 
 /// <summary>An application's declaration of an index.</summary>
 internal sealed class StateIndex
 {
-    private readonly Func<object, object?> _select;
-    private readonly Func<GranaryGrainStorage, KeyValue, object?> _deserialize;
-    private volatile char _kind;
-    private bool _hasWrites;
+    /// <summary>The limit for all indexes of one state. Replacing them stays within the servers' default limit for a txn.</summary>
+    public const int MaxValues = 50;
 
-    private StateIndex(Func<object, object?> select, Func<GranaryGrainStorage, KeyValue, object?> deserialize)
-    {
-        _select = select;
-        _deserialize = deserialize;
-    }
+    private readonly Func<object, object?> _select;
+    private volatile string _kinds = "";
+    private volatile string? _id;
+
+    private StateIndex(Func<object, object?> select) => _select = select;
 
     public required Type StateType { get; init; }
 
@@ -25,58 +23,117 @@ internal sealed class StateIndex
 
     public required bool IsUnique { get; init; }
 
-    public required Func<GranaryGrainStorage, BinaryData> SerializeNew { get; init; }
+    public required bool IgnoresCase { get; init; }
 
-    /// <summary>The folder of its keys. It ends with a hash of the definition, so a changed index is a new one.</summary>
-    public required string Id { get; init; }
+    /// <summary>A hash of the selector's code and the options.</summary>
+    public required string Fingerprint { get; init; }
 
-    /// <summary>The kind of the values that this process has seen; null before the first.</summary>
-    public char? Kind => _kind == 0 ? null : _kind;
+    /// <summary>The ID that 9241692d gives this declaration. It is a hash of the selector's text.</summary>
+    public required string ReleasedId { get; init; }
 
-    public static StateIndex Of<T>(string name, Func<T, object?> select, bool isUnique, int version, string selectorText)
+    /// <summary>Names the folder of this definition's entries. The silo's start sets it.</summary>
+    /// <exception cref="IndexNotReadyException">The silo has not started.</exception>
+    public string Id
     {
-        var definition = $"{isUnique} {version} {string.Concat(selectorText.Where(static one => !char.IsWhiteSpace(one)))}";
-        return new StateIndex(state => select((T)state), static (storage, stored) => storage.Deserialize<T>(stored))
+        get => _id ?? throw new IndexNotReadyException($"The {this} is not ready, because this silo has not started.");
+        set => _id = value;
+    }
+
+    /// <summary>The kind of each part of the values that this process has seen; empty before the first.</summary>
+    public string Kinds => _kinds;
+
+    /// <summary>What this silo has seen of the writes that did not maintain the index.</summary>
+    public ForeignChanges Changes { get; } = new(TimeProvider.System);
+
+    /// <exception cref="OrleansConfigurationException">No index takes the selector's results.</exception>
+    public static StateIndex Of<T>(string name, Func<T, object?> select, bool isUnique, bool ignoreCase, int version, string selectorText)
+    {
+        var code = new SelectorCode(select);
+        var text = string.Concat(selectorText.Where(static one => !char.IsWhiteSpace(one)));
+        var meaning = string.IsNullOrWhiteSpace(code.Description) ? text : code.Description;
+        var index = new StateIndex(state => select((T)state))
         {
             StateType = typeof(T),
             Name = name,
             IsUnique = isUnique,
-            SerializeNew = static storage => storage.SerializeNew<T>(),
-            Id = $"{FolderOf(typeof(T), name)}{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(definition)), 0, 4)}/",
+            IgnoresCase = ignoreCase,
+            Fingerprint = Hash(FormattableString.Invariant($"{isUnique} {ignoreCase} {version} {meaning}"), bytes: 8),
+            ReleasedId = Hash(FormattableString.Invariant($"{isUnique} {version} {text}"), bytes: 4),
         };
+        if (Array.Find(code.ResultTypes, static type => !IndexValues.MayTake(type)) is { } unsupported)
+        {
+            throw new OrleansConfigurationException($"The selector of the {index} returns {unsupported}. {IndexValues.Supported}.");
+        }
+
+        return code.UnrepeatableCall is not { } call ? index : throw new OrleansConfigurationException(
+            $"The selector of the {index} calls {call}, so one state would have different values. Index what the state has, such as a " +
+            "date in UTC, and compare it in the query.");
     }
 
-    /// <summary>Returns the folder of all definitions of an index.</summary>
-    public static string FolderOf(Type stateType, string name) => $"{Uri.EscapeDataString($"{stateType}")}/{Uri.EscapeDataString(name)}/";
+    public static string Hash(string text, int bytes) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)), 0, bytes);
 
-    /// <summary>Returns a state's values by their encodings.</summary>
-    /// <exception cref="ArgumentException">The selector has failed, or has returned a value that no index takes.</exception>
-    public Dictionary<string, object> ValuesOf(object? state)
+    /// <summary>Whether what is stored with a type can be or contain a state of this index.</summary>
+    public bool MayCover(Type stored)
     {
+        var content = StoredTypes.ContentOf(stored);
+        return content.IsAssignableTo(StateType) || content.IsAssignableFrom(StateType) || (StateType.IsInterface && content.IsAbstract);
+    }
+
+    /// <summary>Returns the values of what is stored by their encodings; none if it is not a state of this index.</summary>
+    /// <exception cref="ArgumentException">The selector has failed, or has returned what no index takes.</exception>
+    public Dictionary<string, object> ValuesOf(object? stored)
+    {
+        Dictionary<string, object> values = [];
+        if (StoredTypes.Unwrap(stored) is not { } state || !StateType.IsInstanceOfType(state))
+        {
+            return values;
+        }
+
+        // A selector that formats or changes the case of text must give the same result in each request.
+        var culture = CultureInfo.CurrentCulture;
+        SetCulture(CultureInfo.InvariantCulture);
         try
         {
-            Dictionary<string, object> values = [];
-            foreach (var value in IndexValues.Flatten(state is null ? null : _select(state)))
+            foreach (var value in IndexValues.Flatten(_select(state)))
             {
-                var encoded = IndexValues.Encode(value);
+                var encoded = IndexValues.Encode(value, IgnoresCase);
                 values[encoded] = value;
-                _kind = encoded[0];
+                LearnKinds(encoded);
             }
-
-            return values;
         }
         catch (Exception exception) when (exception is not OutOfMemoryException)
         {
             throw new ArgumentException($"The {this} cannot take this state: {exception.Message}", exception);
         }
+        finally
+        {
+            SetCulture(culture);
+        }
+
+        return values.Count <= MaxValues
+            ? values
+            : throw new ArgumentException($"The {this} cannot take this state: it has {values.Count} values, and the limit is {MaxValues}.");
     }
 
-    public object? Deserialize(GranaryGrainStorage storage, KeyValue? stored) => stored is null ? null : _deserialize(storage, stored);
-
-    public void MarkWritten() => Volatile.Write(ref _hasWrites, true);
-
-    /// <summary>Whether this process has written a state of the type since the last call.</summary>
-    public bool TakeWrites() => Interlocked.Exchange(ref _hasWrites, false);
+    /// <summary>Whether no other state may have an encoded value.</summary>
+    public bool IsExclusive(string value) => IsUnique && !IndexValues.HasNull(value);
 
     public override string ToString() => $"index '{Name}' of {StateType.Name}";
+
+    // Setting it copies the execution context.
+    private static void SetCulture(CultureInfo culture)
+    {
+        if (!ReferenceEquals(CultureInfo.CurrentCulture, culture))
+        {
+            CultureInfo.CurrentCulture = culture;
+        }
+    }
+
+    private void LearnKinds(string encoded)
+    {
+        if (_kinds is "" || _kinds.Contains(IndexValues.Null, StringComparison.Ordinal))
+        {
+            _kinds = IndexValues.KindsOf(encoded);
+        }
+    }
 }

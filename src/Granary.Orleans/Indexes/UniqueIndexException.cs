@@ -1,4 +1,3 @@
-using System.Globalization;
 using Granary.Orleans.Indexes;
 using Orleans;
 using Orleans.Runtime;
@@ -14,7 +13,7 @@ public sealed class UniqueIndexException : OrleansException
         : base($"The unique {index} has this value already.")
     {
         Index = index.Name;
-        Value = Convert.ToString(value, CultureInfo.InvariantCulture)!;
+        Value = IndexValues.Describe(value);
         Holder = holder;
     }
 

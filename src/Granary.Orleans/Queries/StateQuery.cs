@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using System.Runtime.CompilerServices;
 using Granary.Client;
 using Granary.Orleans.Queries;
 using Orleans.Runtime;
@@ -14,33 +15,49 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
 {
     private const int MaxPageSize = 10_000;
 
-    // States can have a megabyte each, and keys are small.
-    private const int StatesPerRead = 100;
-    private const int KeysPerRead = 5000;
+    // A caller that stops early reads few keys. In descending order, the store scans the whole range for each read.
+    private const int FirstKeysPerRead = 100;
+    private const int MaxKeysPerRead = 5000;
 
     private readonly IStateSource<TState> _source;
     private readonly KeyRange _range;
     private readonly bool _withStates;
+    private readonly bool _isDescending;
 
-    internal StateQuery(IStateSource<TState> source, KeyRange range, bool withStates = true)
+    internal StateQuery(IStateSource<TState> source, KeyRange range, bool withStates = true, bool isDescending = false)
     {
         _source = source;
         _range = range;
         _withStates = withStates;
+        _isDescending = isDescending;
     }
-
-    private int ReadLimit => _withStates || _source is not ListedStates<TState> ? StatesPerRead : KeysPerRead;
 
     // A token has only what follows this part of its key, so it reveals no prefix, and cannot leave the range.
     private int CommonLength => _range.Key.Span.CommonPrefixLength(_range.End.Span);
 
-    /// <summary>Returns the same query without the states. A list then reads only keys.</summary>
-    public StateQuery<TState> WithoutStates() => new(_source, _range, withStates: false);
+    /// <summary>Returns the same query without the states, which it then does not read.</summary>
+    public StateQuery<TState> WithoutStates() => new(_source, _range, withStates: false, _isDescending);
 
-    /// <summary>Counts the results. It takes as long as enumerating them without their states.</summary>
+    /// <summary>Returns the same query in descending order.</summary>
+    public StateQuery<TState> Descending() => new(_source, _range, _withStates, isDescending: true);
+
+    /// <summary>Counts the results, without reading their states.</summary>
     /// <exception cref="IndexNotReadyException">The query's index may be incomplete.</exception>
-    public Task<long> CountAsync(CancellationToken cancellationToken = default) =>
-        WithoutStates().LongCountAsync(cancellationToken).AsTask();
+    public async Task<long> CountAsync(CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            try
+            {
+                return await _source.Count(_range, cancellationToken)
+                    ?? await new StateQuery<TState>(_source, _range, withStates: false).LongCountAsync(cancellationToken);
+            }
+            catch (CompactedException)
+            {
+                // The next attempt has a newer revision.
+            }
+        }
+    }
 
     /// <summary>Returns one page of the results.</summary>
     /// <param name="size">The number of results, from 1 to 10,000. Only the last page has fewer.</param>
@@ -53,31 +70,43 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(size);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(size, MaxPageSize);
         List<FoundState<TState>> items = [];
-        Bytes? next = string.IsNullOrEmpty(token) ? _range.Key : KeyAfter(ParseToken(token));
-        while (next is { } from && items.Count < size)
+        await foreach (var item in Read(string.IsNullOrEmpty(token) ? default(Bytes?) : ParseToken(token), size, cancellationToken))
         {
-            next = await Read(from, Math.Min(size - items.Count, ReadLimit), items, cancellationToken);
+            items.AddRange(item.Found is null ? [] : [item.Found]);
+            if (items.Count == size && item.HasMore)
+            {
+                return new StatePage<TState>(items, Base64Url.EncodeToString(item.Key.Span[CommonLength..]));
+            }
         }
 
-        return new StatePage<TState>(items, next is { } key ? Base64Url.EncodeToString(key.Span[CommonLength..^1]) : null);
+        return new StatePage<TState>(items, NextToken: null);
     }
 
     /// <inheritdoc/>
     /// <exception cref="IndexNotReadyException">The query's index may be incomplete.</exception>
     public async IAsyncEnumerator<FoundState<TState>> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
-        List<FoundState<TState>> items = [];
-        for (Bytes? next = _range.Key; next is { } from; items.Clear())
+        await foreach (var item in Read(after: null, FirstKeysPerRead, cancellationToken))
         {
-            next = await Read(from, ReadLimit, items, cancellationToken);
-            foreach (var item in items)
+            if (item.Found is not null)
             {
-                yield return item;
+                yield return item.Found;
             }
         }
     }
 
-    private static Bytes KeyAfter(Bytes key) => (byte[])[.. key.Span, 0];
+    // Returns false at the end of a read, and null if a compaction has ended it.
+    private static async ValueTask<bool?> TryMove(IAsyncEnumerator<SourceItem<TState>> items)
+    {
+        try
+        {
+            return await items.MoveNextAsync();
+        }
+        catch (CompactedException)
+        {
+            return null;
+        }
+    }
 
     private Bytes ParseToken(string token)
     {
@@ -87,24 +116,29 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
             : throw new ArgumentException("The token is not one of this query. Start again without it.", nameof(token));
     }
 
-    // Returns the key at which the next read starts, or null at the end.
-    private async Task<Bytes?> Read(Bytes from, int limit, List<FoundState<TState>> items, CancellationToken cancellationToken)
+    private async IAsyncEnumerable<SourceItem<TState>> Read(Bytes? after, int limit, [EnumeratorCancellation] CancellationToken token)
     {
-        while (from < _range.End)
+        for (var hasMore = true; hasMore; limit = Math.Min(4 * limit, MaxKeysPerRead))
         {
-            try
+            var start = after is { } last && !_isDescending ? (byte[])[.. last.Span, 0] : _range.Key;
+            var end = after is { } first && _isDescending ? first : _range.End;
+            if (start >= end)
             {
-                var (keys, found) = await _source.Read(KeyRange.Between(from, _range.End), limit, _withStates, cancellationToken);
-                items.AddRange(found.OfType<FoundState<TState>>());
-                return keys.HasMore ? KeyAfter(keys.KeyValues[^1].Key) : default(Bytes?);
+                yield break;
             }
-            catch (CompactedException)
-            {
-                // The next attempt has a newer revision.
-            }
-        }
 
-        return null;
+            hasMore = false;
+            var read = new SourceRead(limit, _withStates, _isDescending);
+            await using var items = _source.Read(KeyRange.Between(start, end), read, token).GetAsyncEnumerator(token);
+            bool? hasMoved;
+            while ((hasMoved = await TryMove(items)) is true)
+            {
+                (after, hasMore) = (items.Current.Key, items.Current.HasMore);
+                yield return items.Current;
+            }
+
+            hasMore |= hasMoved is null;
+        }
     }
 }
 

@@ -17,14 +17,14 @@ internal sealed class OutboxExtension(IServiceProvider services) : IStateExtensi
 
     public static void AddTo(IServiceCollection services)
     {
-        services.TryAddScoped(static activation => new GranaryOutbox(activation));
+        services.TryAddScoped<GranaryOutbox>(static activation => new GrainOutbox(activation));
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStateExtension, OutboxExtension>());
     }
 
     public IFurtherOperations? Begin<T>(StateChange<T> change)
     {
         var caller = Contexts.GrainContext;
-        if (change.Kind == ChangeKind.Move || caller.GrainId != change.Grain || caller.GetComponent<GranaryOutbox>() is not { } outbox)
+        if (change.Kind == ChangeKind.Move || caller.GrainId != change.Grain || caller.GetComponent<GrainOutbox>() is not { } outbox)
         {
             return null;
         }
@@ -35,9 +35,9 @@ internal sealed class OutboxExtension(IServiceProvider services) : IStateExtensi
     }
 
     public void OnRead(object grainState) =>
-        Contexts.GrainContext.GetComponent<GranaryOutbox>()?.Items.RemoveAll(item => item.State == grainState);
+        Contexts.GrainContext.GetComponent<GrainOutbox>()?.Items.RemoveAll(item => item.State == grainState);
 
-    private sealed class Publication(GranaryOutbox outbox, List<StagedItem> items) : IFurtherOperations
+    private sealed class Publication(GrainOutbox outbox, List<StagedItem> items) : IFurtherOperations
     {
         public bool MustHappenOnce => true;
 

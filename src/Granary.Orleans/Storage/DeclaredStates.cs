@@ -14,6 +14,8 @@ namespace Granary.Orleans.Storage;
 /// <remarks>Event sourcing and transactions are optional packages, so their types are known by name.</remarks>
 internal sealed class DeclaredStates(GrainClassMap classes, IServiceProvider services)
 {
+    public const string JournaledGrain = "Orleans.EventSourcing.JournaledGrain`2";
+
     private const string DefaultStorage = ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
 
     private readonly ConcurrentDictionary<GrainType, DeclaredState[]> _ofType = new();
@@ -76,7 +78,7 @@ internal sealed class DeclaredStates(GrainClassMap classes, IServiceProvider ser
             {
                 yield return new DeclaredState(storage, "state", type.GenericTypeArguments[0]);
             }
-            else if (definition?.FullName == "Orleans.EventSourcing.JournaledGrain`2" && JournalOf(grainClass, type) is { } journal)
+            else if (definition?.FullName == JournaledGrain && JournalOf(grainClass, type) is { } journal)
             {
                 yield return new DeclaredState(storage, grainClass.FullName!, journal);
             }

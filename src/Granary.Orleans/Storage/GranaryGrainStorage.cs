@@ -75,7 +75,7 @@ internal sealed class GranaryGrainStorage(
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
         var keys = KeysOf(stateName, grainId);
-        var change = new StateChange<T>(this, keys.State, grainId, grainState, ChangeKind.Clear);
+        var change = new StateChange<T>(this, keys.State, keys.Name, grainId, grainState, ChangeKind.Clear);
         var further = Begin(change);
         if (grainState.ETag is null && further?.Exists(static one => one.MustHappenOnce) is true)
         {
@@ -130,6 +130,8 @@ internal sealed class GranaryGrainStorage(
     /// <summary>Returns a new state of a type, as this provider would store it.</summary>
     public BinaryData SerializeNew<T>() => options.GrainStorageSerializer.Serialize(activators.GetActivator<T>().Create());
 
+    public ReadOnlyMemory<byte> Serialize<T>(T state) => options.GrainStorageSerializer.Serialize(state).ToMemory();
+
     /// <inheritdoc cref="IStateExtension.OnRead"/>
     public void ReportRead(object grainState)
     {
@@ -177,8 +179,8 @@ internal sealed class GranaryGrainStorage(
     private async Task Write<T>(StateKeys keys, GrainId grainId, IGrainState<T> state, ChangeKind kind, CancellationToken cancellationToken)
     {
         var etag = state.ETag;
-        var further = Begin(new StateChange<T>(this, keys.State, grainId, state, kind));
-        var value = options.GrainStorageSerializer.Serialize(state.State).ToMemory();
+        var further = Begin(new StateChange<T>(this, keys.State, keys.Name, grainId, state, kind));
+        var value = Serialize(state.State);
         keys = further is null ? keys : await Prepare(keys, further, cancellationToken);
         for (var attempt = 1; ; attempt++)
         {
@@ -232,7 +234,7 @@ internal sealed class GranaryGrainStorage(
 
         var replaced = await txn
             .If([IsCurrent(keys, etag), When.ModRevision(keys.Reference) == (reference?.ModRevision ?? 0), .. keys.Further?.If ?? []])
-            .Then(keys.Further?.Then ?? [])
+            .Then(keys.Further?.MarkedThen ?? [])
             .Else(Op.Range(keys.State, new RangeOptions { KeysOnly = true }))
             .CommitAsync(cancellationToken);
         if (!replaced.HasSucceeded)
@@ -244,10 +246,15 @@ internal sealed class GranaryGrainStorage(
         return replaced.Revision;
     }
 
-    private StateKeys KeysOf(string stateName, GrainId grainId) => new($"{Prefix}{Uri.EscapeDataString(stateName)}/{grainId}/state");
+    private StateKeys KeysOf(string stateName, GrainId grainId) => new($"{Prefix}{Uri.EscapeDataString(stateName)}/{grainId}/state")
+    {
+        Name = stateName,
+    };
 
     private readonly record struct StateKeys(Bytes State)
     {
+        public string Name { get; init; } = "";
+
         public Bytes Reference => (byte[])[.. State.Span[..^"state".Length], .. "pieces"u8];
 
         /// <summary>Conditions and operations on other keys, which belong to the txn that replaces the state.</summary>

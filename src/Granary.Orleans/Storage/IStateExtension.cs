@@ -33,7 +33,7 @@ internal interface IFurtherOperations
 }
 
 internal readonly record struct StateChange<T>(
-    GranaryGrainStorage Storage, Bytes Key, GrainId Grain, IGrainState<T> State, ChangeKind Kind);
+    GranaryGrainStorage Storage, Bytes Key, string StateName, GrainId Grain, IGrainState<T> State, ChangeKind Kind);
 
 internal enum ChangeKind
 {

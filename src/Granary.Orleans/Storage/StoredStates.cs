@@ -47,4 +47,19 @@ internal sealed class StoredStates(
         ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, name, options.Get(name), Array.Empty<IStateExtension>()));
 }
 
-internal sealed record StateAddress(GranaryGrainStorage Storage, string StateName, GrainId Grain);
+internal sealed record StateAddress(GranaryGrainStorage Storage, string StateName, GrainId Grain)
+{
+    /// <summary>Deserializes this state. A serializer's error does not say which one has failed.</summary>
+    /// <exception cref="InvalidOperationException">The state cannot be read.</exception>
+    public T Describing<T>(Func<T> deserialize)
+    {
+        try
+        {
+            return deserialize();
+        }
+        catch (Exception exception) when (exception is not OutOfMemoryException)
+        {
+            throw new InvalidOperationException($"The state '{StateName}' of {Grain} cannot be read: {exception.Message}", exception);
+        }
+    }
+}

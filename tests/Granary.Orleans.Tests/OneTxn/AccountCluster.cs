@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Granary.Orleans.Tests.Queues;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Runtime;
@@ -75,6 +76,20 @@ internal static class AccountCluster
             return grain.State.WriteStateAsync();
         },
         at);
+
+    /// <summary>Stores an account as <c>etcdctl</c> would, or deletes it for null.</summary>
+    public static Task Edit(this QueueCluster cluster, string key, Account? account)
+    {
+        var pieces = cluster.KeyOf(key).Replace("/state", "/pieces", StringComparison.Ordinal);
+        var options = cluster.Services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get("Default");
+        var change = account is null
+            ? Op.Delete(cluster.KeyOf(key))
+            : Op.Put(cluster.KeyOf(key), options.GrainStorageSerializer.Serialize(account).ToMemory());
+        return cluster.Store.Txn().Then(change, Op.Delete(pieces)).CommitAsync(Cancellation);
+    }
+
+    public static string KeyOf(this QueueCluster cluster, string key) =>
+        $"{cluster.IndexPrefix.Replace("indexes", "storage", StringComparison.Ordinal)}Default/account/user/{key}/state";
 
     public static async Task<string[]> Keys(this IAsyncEnumerable<FoundState<Account>> query) =>
         await query.Select(static found => found.GrainId.Key.ToString()).ToArrayAsync(Cancellation);

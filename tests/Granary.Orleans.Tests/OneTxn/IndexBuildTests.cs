@@ -57,7 +57,7 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Queries_are_refused_while_a_silo_without_the_index_runs_and_then_see_its_writes()
+    public async Task Queries_and_claims_see_the_writes_of_a_silo_without_the_index()
     {
         await _cluster.AddAccountSilo(AccountCluster.AddIndexes);
         await _cluster.AwaitIndex("email");
@@ -65,10 +65,7 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
         var without = await _cluster.AddAccountSilo();
         await _cluster.Save("a", new Account { Email = "a" }, without);
 
-        var refused = await Assert.ThrowsAsync<IndexNotReadyException>(() => _cluster.States().Find<Account>("email", "a").Keys());
-        Assert.Contains("does not have the same declaration", refused.Message, StringComparison.Ordinal);
-        await _cluster.Stop(without);
-        await _cluster.AwaitIndex("email");
+        await Assert.ThrowsAsync<UniqueIndexException>(() => _cluster.Save("b", new Account { Email = "a" }, _cluster.Hosts[0]));
         Assert.Equal(["a"], await _cluster.States().Find<Account>("email", "a").Keys());
     }
 
@@ -162,7 +159,7 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_changed_index_replaces_the_old_one_and_a_removed_one_can_be_dropped()
+    public async Task A_changed_index_replaces_the_old_one_after_a_while_and_a_removed_one_can_be_dropped()
     {
         await _cluster.AddAccountSilo(static silo => silo.AddGranaryIndex<Account>("age", static account => account.Age));
         await _cluster.Save("a", new Account { Age = 1 });
@@ -172,7 +169,18 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
 
         await _cluster.AwaitIndex("age");
         Assert.Equal(["a"], await _cluster.States().Find<Account>("age", 12).Keys());
-        Assert.Equal(2, await _cluster.CountKeys($"{_cluster.IndexPrefix}Granary"));
+        Assert.Equal(4, await _cluster.CountKeys($"{_cluster.IndexPrefix}Granary"));
+        await _cluster.Stop(_cluster.Hosts[0]);
+        await foreach (var record in _cluster.Store.EnumerateAsync(KeyRange.Prefix($"{_cluster.IndexPrefix}Granary")))
+        {
+            var aged = $"{record.Value}".Replace($"At\":\"{DateTime.UtcNow.Year}", "At\":\"2020", StringComparison.Ordinal);
+            await _cluster.Store.PutAsync(record.Key, aged, cancellationToken: Cancellation);
+        }
+
+        await _cluster.AddAccountSilo(static silo => silo.AddGranaryIndex<Account>("age", static account => account.Age * 12));
+        await Eventually.Holds(
+            "only one is left", async () => await _cluster.CountKeys($"{_cluster.IndexPrefix}Granary") == 2, Generous, Cancellation);
+        Assert.Equal(["a"], await _cluster.States().Find<Account>("age", 12).Keys());
         await _cluster.Redeploy();
         await _cluster.States().DropIndexAsync<Account>("age", Cancellation);
         Assert.Equal(0, await _cluster.CountKeys($"{_cluster.IndexPrefix}Granary"));
@@ -208,16 +216,19 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
         Assert.Empty(await _cluster.States().Find<Account>("age", 2).Keys());
     }
 
-    [Fact]
-    public async Task A_state_from_before_the_index_with_many_values_can_be_cleared()
+    [Theory]
+    [InlineData(50)]
+    [InlineData(200)]
+    public async Task A_build_names_a_state_with_more_values_than_a_write_may_have(int tags)
     {
         await _cluster.AddAccountSilo();
-        await _cluster.Save("a", new Account { Tags = [.. Enumerable.Range(0, 200).Select(static i => $"{i}")] });
+        await _cluster.Save("a", new Account { Tags = [.. Enumerable.Range(0, tags).Select(static i => $"{i}")] });
         await _cluster.Redeploy(AccountCluster.AddIndexes);
-        await _cluster.AwaitIndex("tag");
+        await AwaitStatus("tag", "Change or clear the state of user/a");
 
         await _cluster.In("a", static grain => grain.State.ClearStateAsync());
 
+        await _cluster.AwaitIndex("tag");
         Assert.Empty(await _cluster.States().FindByPrefix<Account>("tag", "").Keys());
     }
 
@@ -242,14 +253,14 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
 
         await _cluster.AwaitIndex("email");
         Assert.Equal(["a", "b"], await _cluster.States().Find<Account>("email", "same").Keys());
-        Assert.Equal(["same"], (await Status("email")).Duplicates);
+        await AwaitStatus("email", "several states have the same value");
         await _cluster.Stop(_cluster.Hosts[0]);
     }
 
     private static void AddAge(ISiloBuilder silo, Func<IMessage, WriteFault> decide) =>
         OnWrite(silo.AddGranaryIndex<Account>("age", static account => account.Age), decide);
 
-    private static void OnWrite(ISiloBuilder silo, Func<IMessage, WriteFault> decide)
+    internal static void OnWrite(ISiloBuilder silo, Func<IMessage, WriteFault> decide)
     {
         var calls = (FaultyCalls)silo.Services.Last(static service => service.ServiceType == typeof(FaultyCalls)).ImplementationInstance!;
         calls.OnWrite = request => Task.FromResult(decide(request));

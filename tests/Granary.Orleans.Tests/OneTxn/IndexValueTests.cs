@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using Granary.Orleans.Indexes;
 
@@ -40,7 +41,7 @@ public sealed class IndexValueTests
             var prefix = Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(pair.Prefix));
             Assert.Equal(
                 pair.Text.StartsWith(prefix, StringComparison.Ordinal),
-                IndexValues.Encode(pair.Text).StartsWith(IndexValues.EncodePrefix(prefix), StringComparison.Ordinal));
+                IndexValues.Encode(pair.Text).StartsWith(IndexValues.PartsOf(prefix, ignoreCase: false)[0], StringComparison.Ordinal));
         });
     }
 
@@ -58,6 +59,45 @@ public sealed class IndexValueTests
     public void Guids_sort_as_they_compare() =>
         AssertOrder(Enumerable.Range(0, 200).Select(static _ => Guid.NewGuid()).Order().Select(static id => IndexValues.Encode(id)));
 
+    [Fact]
+    public void Tuples_sort_item_by_item_with_null_first()
+    {
+        string[] texts = ["", " ", "!", "a", "a ", "a!", "ab"];
+        int?[] numbers = [null, -10, -1, 0, 1, 10];
+
+        AssertOrder(texts.SelectMany(text => numbers.SelectMany(number => texts.Select(last => IndexValues.Encode((text, number, last))))));
+    }
+
+    [Fact]
+    public void Times_and_byte_arrays_sort_by_their_values()
+    {
+        AssertOrder(new[] { TimeSpan.MinValue, TimeSpan.FromTicks(-1), TimeSpan.Zero, TimeSpan.FromDays(1) }.Select(one => IndexValues.Encode(one)));
+        AssertOrder(new byte[][] { [], [0], [0, 0], [9], [10], [255] }.Select(IndexValues.Encode));
+        Assert.Single(IndexValues.Flatten(new byte[] { 1, 2 }));
+    }
+
+    [Fact]
+    public void A_typed_ID_is_its_value_and_case_can_be_ignored()
+    {
+        Assert.Equal(IndexValues.Encode((7, "a")), IndexValues.Encode((new OrderId(7), new Code("a"))));
+        Assert.Empty(IndexValues.Flatten(new Code(null)));
+        Assert.Equal(IndexValues.Encode("ΟΔΟΣ@Example.com", ignoreCase: true), IndexValues.Encode("οδος@example.COM", ignoreCase: true));
+    }
+
+    [Fact]
+    public void No_culture_changes_a_value()
+    {
+        var index = StateIndex.Of<Account>("a", one => ($"{one.Age}", (DayOfWeek)one.Age), false, false, 0, "");
+        var account = new Account { Age = -1 };
+        var culture = (CultureInfo)CultureInfo.InvariantCulture.Clone();
+        culture.NumberFormat.NegativeSign = "\u2212";
+
+        CultureInfo.CurrentCulture = culture;
+
+        Assert.Equal([IndexValues.Encode(("-1", -1))], index.ValuesOf(account).Keys);
+        Assert.Same(culture, CultureInfo.CurrentCulture);
+    }
+
     // A state's key follows each value.
     private static void AssertOrder(IEnumerable<string> ascending)
     {
@@ -66,4 +106,8 @@ public sealed class IndexValueTests
     }
 
     private double RandomDouble() => Math.Round((_random.NextDouble() - 0.5) * 10, _random.Next(4)) * Math.Pow(10, _random.Next(-20, 20));
+
+    private readonly record struct OrderId(long Value);
+
+    private sealed record Code(string? Text);
 }

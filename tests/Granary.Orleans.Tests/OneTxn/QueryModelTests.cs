@@ -1,14 +1,15 @@
-using System.Collections.Concurrent;
 using Granary.Orleans.Tests.Queues;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Orleans;
+using Orleans.Configuration;
+using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Storage;
 
 namespace Granary.Orleans.Tests.OneTxn;
 
 /// <summary>Compares all queries with a scan of the states, through concurrent writers, failed writes, kills and deployments.</summary>
+/// <remarks>The writers include silos without the indexes, a second cluster with other definitions, and a plain client.</remarks>
 public sealed class QueryModelTests
 {
     private const int Grains = 30;
@@ -17,39 +18,37 @@ public sealed class QueryModelTests
         ["", "a", "a/", "a\0", "ab", "a b", "b", "!", "é", "😀", "c1", "c2", "c3", "c4", "c5", "c6"];
 
     private readonly int _seed = Seeds.Next("GRANARY_SEED");
-    private readonly ConcurrentDictionary<IHost, bool> _hasIndexes = new();
+    private int _silos;
 
-    // Until a silo without the indexes has written, no two states may have one email.
-    private bool _isUniquenessCertain = true;
+    // Without foreign writers, no two states may have one email.
+    private bool _isUniquenessCertain;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData(Product.Granary)]
-    [InlineData(Product.Etcd, Traits = [Tier.Name, Tier.Full])]
-    public async Task Every_query_is_refused_or_agrees_with_a_scan(Product product)
+    [InlineData(Product.Granary, false, Traits = [Tier.Name, Tier.Native])]
+    [InlineData(Product.Granary, true)]
+    [InlineData(Product.Etcd, true, Traits = [Tier.Name, Tier.Full])]
+    public async Task Every_query_agrees_with_a_scan(Product product, bool hasForeignWriters)
     {
         var random = new Random(_seed);
         await using var server = await Server.Start(product, Cancellation);
         await using var cluster = new QueueCluster(server.Address);
         await AddSilo(cluster, hasIndexes: true);
+        await Task.WhenAll(cluster.AwaitIndex("email"), cluster.AwaitIndex("age"), cluster.AwaitIndex("tag"));
         await AddSilo(cluster, hasIndexes: true);
+        await using var second = new QueueCluster(server.Address);
+        await second.AddAccountSilo(silo => silo.AddGranaryIndex<Account>("age", static account => -account.Age)
+            .Services.PostConfigure<ClusterOptions>(options => options.ServiceId = cluster.IndexPrefix.Split('/')[1]));
+        _isUniquenessCertain = !hasForeignWriters;
         for (var round = 0; round < Tier.Count(quick: 6, full: 40); round++)
         {
             var writers = Enumerable.Range(0, 6).Select(_ => new Random(random.Next())).ToList();
-            var writing = Task.WhenAll(writers.Select(writer => Task.Run(() => Write(cluster, writer))));
-            await Deploy(cluster, round < 2 ? round : random.Next(5));
+            var writing = Task.WhenAll(writers.Select(writer => Task.Run(() => Write(cluster, hasForeignWriters ? second : null, writer))));
+            await Deploy(cluster, round < 2 ? round : random.Next(hasForeignWriters ? 5 : 3));
             await writing;
-            await CompareAll(cluster, random, mustRespond: false);
-            if (random.Next(2) == 0)
-            {
-                await Complete(cluster);
-                await CompareAll(cluster, random, mustRespond: true);
-            }
+            await CompareAll(cluster, second, random);
         }
-
-        await Complete(cluster);
-        await CompareAll(cluster, random, mustRespond: true);
     }
 
     private static Account RandomAccount(Random random) => new()
@@ -60,7 +59,7 @@ public sealed class QueryModelTests
         Notes = new string('n', random.Next(5) == 0 ? 2 * AccountCluster.ChunkBytes : 0),
     };
 
-    private static async Task Write(QueueCluster cluster, Random random)
+    private static async Task Write(QueueCluster cluster, QueueCluster? second, Random random)
     {
         for (var i = 0; i < 25; i++)
         {
@@ -68,9 +67,11 @@ public sealed class QueryModelTests
             var account = random.Next(6) == 0 ? null : RandomAccount(random);
 
             // The scan shows what a failed write has left.
-            await Record.ExceptionAsync(() => account is null
-                ? cluster.In(key, static grain => grain.State.ClearStateAsync())
-                : cluster.Save(key, account));
+            var way = second is null ? 0 : random.Next(4);
+            var writer = way == 2 ? second! : cluster;
+            await Record.ExceptionAsync(() => way == 3 ? cluster.Edit(key, account)
+                : account is null ? writer.In(key, static grain => grain.State.ClearStateAsync())
+                : writer.Save(key, account));
         }
     }
 
@@ -91,7 +92,7 @@ public sealed class QueryModelTests
     private async Task AddSilo(QueueCluster cluster, bool hasIndexes)
     {
         var host = await cluster.AddAccountSilo(hasIndexes ? AccountCluster.AddIndexes : null);
-        var faults = new Random(_seed + _hasIndexes.Count);
+        var faults = new Random(_seed + ++_silos);
         host.Calls().OnWrite = request =>
         {
             lock (faults)
@@ -100,11 +101,9 @@ public sealed class QueryModelTests
                 return Task.FromResult(fails ? (WriteFault)faults.Next(1, 3) : WriteFault.None);
             }
         };
-        _hasIndexes[host] = hasIndexes;
-        _isUniquenessCertain &= hasIndexes;
     }
 
-    // The writers call through the oldest silo, which ends only between the rounds.
+    // The writers call through the oldest silo, which keeps running.
     private async Task Deploy(QueueCluster cluster, int step)
     {
         if (step is 0 or 2 && cluster.Hosts is [_, .., var newest])
@@ -115,32 +114,17 @@ public sealed class QueryModelTests
         await (cluster.Hosts.Count < 3 ? AddSilo(cluster, hasIndexes: step < 3) : Task.CompletedTask);
     }
 
-    private async Task Complete(QueueCluster cluster)
-    {
-        await AddSilo(cluster, hasIndexes: true);
-        foreach (var host in cluster.Hosts.Where((host, i) => i == 0 || !_hasIndexes[host]).ToList())
-        {
-            await cluster.Stop(host);
-        }
-
-        await Task.WhenAll(cluster.AwaitIndex("email"), cluster.AwaitIndex("age"), cluster.AwaitIndex("tag"));
-    }
-
-    private async Task CompareAll(QueueCluster cluster, Random random, bool mustRespond)
+    private async Task CompareAll(QueueCluster cluster, QueueCluster second, Random random)
     {
         var all = await Scan(cluster);
         var states = cluster.States();
         var emails = all.Where(static one => one.State.Email is not null).ToList();
         Assert.True(!_isUniquenessCertain || emails.DistinctBy(static one => one.State.Email).Count() == emails.Count, $"seed {_seed}");
         await Compare(states.List<Account>(typeof(UserGrain), "1"), all.Where(static one => one.Key[0] == '1'));
-        if (!_hasIndexes[cluster.Hosts[0]])
-        {
-            return;
-        }
-
         var from = random.Next(-6, 10);
         var inRange = all.Where(one => one.State.Age >= from && one.State.Age < from + 8).OrderBy(static one => one.State.Age);
         await Compare(states.FindInRange<Account>("age", from, from + 8), inRange);
+        await Compare(second.States().FindInRange<Account>("age"), all.OrderBy(static one => -one.State.Age));
         await Compare(states.FindByPrefix<Account>("email", ""), emails.OrderBy(static one => (Bytes)one.State.Email!));
         foreach (var text in random.GetItems(Texts, 4))
         {
@@ -151,16 +135,12 @@ public sealed class QueryModelTests
 
         async Task Compare(StateQuery<Account> query, IEnumerable<(string Key, Account State)> expected)
         {
-            try
-            {
-                var found = (await ReadPages(query)).Select(static one => $"{one.GrainId.Key} {one.State!.Age} {one.State.Notes.Length}");
-                var scanned = expected.Select(static one => $"{one.Key} {one.State.Age} {one.State.Notes.Length}");
-                Assert.True(found.SequenceEqual(scanned), $"seed {_seed}: {string.Join(',', found)} is not {string.Join(',', scanned)}");
-            }
-            catch (IndexNotReadyException) when (!mustRespond)
-            {
-                // That is allowed until the deployment has ended.
-            }
+            var isDescending = random.Next(2) == 0;
+            (query, expected) = isDescending ? (query.Descending(), expected.Reverse()) : (query, expected);
+            Assert.True(await query.CountAsync(Cancellation) == expected.Count(), $"seed {_seed}: the count is wrong");
+            var found = (await ReadPages(query)).Select(static one => $"{one.GrainId.Key} {one.State!.Age} {one.State.Notes.Length}");
+            var scanned = expected.Select(static one => $"{one.Key} {one.State.Age} {one.State.Notes.Length}");
+            Assert.True(found.SequenceEqual(scanned), $"seed {_seed}: {string.Join(',', found)} is not {string.Join(',', scanned)}");
         }
 
         async Task<List<FoundState<Account>>> ReadPages(StateQuery<Account> query)

@@ -1,6 +1,7 @@
 using Granary.Orleans.Tests.Queues;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans;
+using Orleans.Hosting;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests.OneTxn;
@@ -63,10 +64,31 @@ public abstract class QueryTests(BothServers servers, Product product) : IAsyncL
         await _cluster.Save("a", new Account { Age = 200, Tags = ["x"] });
         await _cluster.In("b", static grain => grain.State.ClearStateAsync());
 
-        // Before any query, which would remove outdated entries.
         var keys = await _cluster.Store.RangeAsync(KeyRange.Prefix(_cluster.IndexPrefix), cancellationToken: Cancellation);
         Assert.Equal(5, keys.KeyValues.Count(static entry => entry.Key.ToString().Contains("/entries/", StringComparison.Ordinal)));
         Assert.Equal(["c", "d", "a"], await States.FindInRange<Account>("age").Keys());
+    }
+
+    [Fact]
+    public async Task A_compound_index_has_equality_on_leading_items_and_a_range_on_the_next_in_both_orders()
+    {
+        await _cluster.Redeploy(silo => silo.AddGranaryIndex<Account>("by", one => (one.Notes, one.Email, one.Age), unique: true, ignoreCase: true));
+        (string Tenant, string? Status, int Age)[] rows =
+            [("x", null, 1), ("x", "open", -1), ("X", "Open", 2), ("x", "open", 10), ("x", "opened", 0), ("xy", "open", 5), ("x", null, 1)];
+        await Task.WhenAll(rows.Select((row, i) => _cluster.Save($"{i}", new Account { Notes = row.Tenant, Email = row.Status, Age = row.Age })));
+
+        var newest = await States.Find<Account>("by", ("x", "OPEN")).Descending().GetPageAsync(2, null, Cancellation);
+        var older = await States.Find<Account>("by", ("x", "OPEN")).Descending().GetPageAsync(2, newest.NextToken, Cancellation);
+
+        Assert.Equal([10, 2, -1], newest.Items.Concat(older.Items).Select(one => one.State!.Age));
+        Assert.Equal(["0", "6", "1", "2", "3", "4"], await States.Find<Account>("by", "x").Keys());
+        Assert.Equal(["2", "3"], await States.FindInRange<Account>("by", from: ("x", "open", 0)).Keys());
+        Assert.Equal(["1", "2", "3"], await States.FindInRange<Account>("by", before: ("x", "opened")).Keys());
+        Assert.Equal(4, await States.FindByPrefix<Account>("by", ("x", "o")).CountAsync(Cancellation));
+        Assert.Equal(["6", "5"], (await States.List<Account>(typeof(UserGrain)).Descending().Keys())[..2]);
+        Assert.Throws<ArgumentException>(() => States.FindInRange<Account>("by", ("x", "a"), ("y", "b")));
+        await Assert.ThrowsAsync<ArgumentException>(() => States.Find<Account>("by", ("x", 1)).Keys());
+        await Assert.ThrowsAsync<UniqueIndexException>(() => _cluster.Save("late", new Account { Notes = "x", Email = "OPEN", Age = 2 }));
     }
 
     [Fact]

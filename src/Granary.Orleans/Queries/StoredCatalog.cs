@@ -1,0 +1,51 @@
+using Granary.Client;
+using Granary.Orleans.Indexes;
+using Granary.Orleans.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Metadata;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Queries;
+
+/// <summary>The states and indexes of a silo.</summary>
+internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
+{
+    public IEnumerable<StateIndex> Indexes { get; } = services.GetServices<StateIndex>();
+
+    private IGranaryClient Client => field ??= services.GetRequiredService<IGranaryClient>();
+
+    // Only a silo with indexes has them.
+    private IndexSources Sources => field ??= services.GetRequiredService<IndexSources>();
+
+    public (IStateSource<TState> Source, KeyRange Range) List<TState>(Type grainClass, string keyPrefix, string? stateName)
+    {
+        var type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grainClass);
+        var declared = services.GetRequiredService<DeclaredStates>().Of(GrainId.Create(type, "any"));
+        if (Array.FindAll(declared, one => one.Type == typeof(TState) && one.Name == (stateName ?? one.Name)) is not [var state])
+        {
+            var all = string.Join(", ", declared.Select(static one => $"{one.Type.Name} '{one.Name}'").DefaultIfEmpty("none"));
+            throw new ArgumentException(
+                $"Name a grain class and exactly one of its states, by type and by {nameof(stateName)}. {grainClass.Name} has: {all}.");
+        }
+
+        var states = services.GetRequiredService<StoredStates>();
+        if (!states.IsInGranary(state.Storage))
+        {
+            throw new ArgumentException($"The state of {grainClass.Name} is in the storage '{state.Storage}', which is not Granary's.");
+        }
+
+        var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), keyPrefix);
+        return (source, KeyRange.Prefix(states.FolderOf(state.Storage, state.Name, type) + keyPrefix));
+    }
+
+    public IStateSource<TState> Find<TState>(StateIndex index, IndexRange range) => new IndexedStates<TState>(Sources, index, range);
+
+    public Task<IndexStatus> StatusOf(StateIndex index, CancellationToken cancellationToken) =>
+        Sources.Reader.StatusOf(index, cancellationToken);
+
+    public Task Drop(Type stateType, string index, CancellationToken cancellationToken)
+    {
+        var all = KeyRange.Prefix(services.GetRequiredService<IndexKeys>().AllDefinitions(stateType, index));
+        return Client.DeleteAsync(all, cancellationToken: cancellationToken);
+    }
+}
