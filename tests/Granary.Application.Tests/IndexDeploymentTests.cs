@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Granary.Client;
 using Granary.Upgrade.Fixtures;
 
@@ -122,11 +123,12 @@ public sealed class IndexDeploymentTests
     // The states change while no entry can be added.
     private static async Task Fill(GranaryClient store)
     {
-        foreach (var bytes in (int[])[500_000, 10_000, 1])
+        foreach (var bytes in (int[])[500_000, 10_000, 100])
         {
-            for (var i = 0; await Record.ExceptionAsync(() => store.PutAsync($"filler/{bytes}/{i}", new byte[bytes])) is null; i++)
+            var value = () => RandomNumberGenerator.GetBytes(bytes);
+            for (var i = 0; await Record.ExceptionAsync(() => store.PutAsync($"filler/{bytes}/{i}", value())) is null; i++)
             {
-                Assert.True(i < 10_000, "the store does not fill");
+                Assert.True(i < 1000, "the store does not fill");
             }
         }
 

@@ -39,9 +39,14 @@ internal sealed partial class IndexMaintenance(
     private readonly MessageThrottle _failures = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private Task? _running;
 
-    // Grains are activated after this stage, and deactivated before it stops.
-    public void Participate(ISiloLifecycle observer) =>
+    public void Participate(ISiloLifecycle observer)
+    {
+        // Before this silo's row, which silos of 9241692d compare with its declaration.
+        observer.Subscribe(nameof(IndexDefinitions), ServiceLifecycleStage.RuntimeGrainServices + 1, Choose);
+
+        // Grains are activated after this stage, and deactivated before it stops.
         observer.Subscribe(nameof(IndexMaintenance), ServiceLifecycleStage.ApplicationServices - 1, Start, Stop);
+    }
 
     public void Dispose() => _stopping.Cancel();
 
@@ -51,29 +56,35 @@ internal sealed partial class IndexMaintenance(
     [LoggerMessage(2, LogLevel.Information, "The silo waits for the {Index}, which {Obstacle}")]
     private static partial void LogWaiting(ILogger logger, StateIndex index, string obstacle);
 
-    private async Task Start(CancellationToken cancellationToken)
+    private Task Choose(CancellationToken cancellationToken)
     {
         foreach (var index in indexes)
         {
             services.GetRequiredService<IndexCoverage>().Require(index);
         }
 
-        await Retry(async () =>
-        {
-            await Task.WhenAll(indexes.Select(index => definitions.Choose(index, cancellationToken)));
-            await services.GetRequiredService<ReleasedIndexes>().Declare(indexes, cancellationToken);
-            return await follower.Restart(compacted: 0, cancellationToken);
-        });
+        return Retry(ChooseAll, cancellationToken);
 
+        async Task<IndexRecord[]> ChooseAll()
+        {
+            var records = await Task.WhenAll(indexes.Select(index => definitions.Choose(index, cancellationToken)));
+            await services.GetRequiredService<ReleasedIndexes>().Declare(indexes, cancellationToken);
+            return records;
+        }
+    }
+
+    private async Task Start(CancellationToken cancellationToken)
+    {
+        await Retry(() => follower.Restart(compacted: 0, cancellationToken), cancellationToken);
         var stopping = _stopping.Token;
         _running = Task.Run(
             () => Task.WhenAll([follower.Run(stopping), .. indexes.Select(Maintain), .. indexes.Select(index => Repeat(index, Repair))]),
             CancellationToken.None);
-        await Task.WhenAll(indexes.Select(index => Retry(() => AwaitBuilt(index, cancellationToken))));
-
-        Task<T> Retry<T>(Func<Task<T>> step) =>
-            Task.Run(() => StartRetries.Run(step, StartRetries.IsOutageOrShortage, logger, cancellationToken), cancellationToken);
+        await Task.WhenAll(indexes.Select(index => Retry(() => AwaitBuilt(index, cancellationToken), cancellationToken)));
     }
+
+    private Task<T> Retry<T>(Func<Task<T>> step, CancellationToken cancellationToken) =>
+        Task.Run(() => StartRetries.Run(step, StartRetries.IsOutageOrShortage, logger, cancellationToken), cancellationToken);
 
     // The silo joins only when it responds to queries, so that a deployment refuses none. A first build does not delay it.
     private async Task<bool> AwaitBuilt(StateIndex index, CancellationToken cancellationToken)
