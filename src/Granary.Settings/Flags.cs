@@ -256,7 +256,9 @@ internal static class Flags
                 + "unless --cert-file is set. Further lines are accepted too, while it is being replaced (default: none).",
                 (o, v) => o with { Secret = ClusterSecret.Read(v) }, IsOwn: true),
             new("secret", "SECRET", "The secret itself, instead of --secret-file. Pass it in the environment, not on the command line.",
-                (o, v) => o with { Secret = o.Secret is null ? ClusterSecret.Parse(v) : throw new FormatException("--secret-file is set too") },
+                (o, v) => o.Secret is null
+                    ? o with { Secret = ClusterSecret.Parse(v) }
+                    : throw new FormatException("--secret-file is set too: remove one of the two"),
                 IsOwn: true),
         ]),
         new("Client TLS",

@@ -17,7 +17,8 @@ internal static class SecretSettings
 
         if (options.PeerTls != new PeerTlsOptions())
         {
-            throw new SettingsException("the secret replaces the peer TLS settings, such as --peer-auto-tls and --peer-cert-file: remove them");
+            throw new SettingsException(
+                "the secret replaces the peer TLS settings, such as --peer-auto-tls and --peer-cert-file: remove them");
         }
 
         if (options.ListenOrleansUrl is not null)
@@ -63,5 +64,6 @@ internal static class SecretSettings
     // Only its owner can open a socket file.
     private static ListenUrl Secured(ListenUrl url) => url.EndPoint is null ? url : url with { Text = WithTls(url.Text), IsSecure = true };
 
-    private static string WithTls(string url) => url.StartsWith(Plain, StringComparison.OrdinalIgnoreCase) ? $"https://{url[Plain.Length..]}" : url;
+    private static string WithTls(string url) =>
+        url.StartsWith(Plain, StringComparison.OrdinalIgnoreCase) ? $"https://{url[Plain.Length..]}" : url;
 }

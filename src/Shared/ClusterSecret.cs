@@ -165,8 +165,8 @@ internal sealed class ClusterSecret
         var authority = Authorities[0];
         var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
-        request.CertificateExtensions.Add(
-            X509AuthorityKeyIdentifierExtension.CreateFromCertificate(authority, includeKeyIdentifier: true, includeIssuerAndSerial: false));
+        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
+            authority, includeKeyIdentifier: true, includeIssuerAndSerial: false));
         Array.ForEach(extensions, request.CertificateExtensions.Add);
         return request.Create(authority, NotBefore, NotAfter, RandomNumberGenerator.GetBytes(16));
     }

@@ -45,7 +45,8 @@ public sealed class IndexDeploymentTests
         async Task Check(ShopInstance shop)
         {
             Assert.Equal(string.Join(' ', Enumerable.Range(1, registered).Select(i => $"c{i:00}")), await shop.Call("find", "tag/gold"));
-            var refusal = await Assert.ThrowsAsync<HttpRequestException>(() => shop.Call("register", $"late{registered}/c{registered:00}@x"));
+            var refusal = await Assert.ThrowsAsync<HttpRequestException>(
+                () => shop.Call("register", $"late{registered}/c{registered:00}@x"));
             Assert.StartsWith("UniqueIndexException", refusal.Message, StringComparison.Ordinal);
         }
 
@@ -109,7 +110,9 @@ public sealed class IndexDeploymentTests
                 var key = $"{Customers}{customer}/state";
                 if (way < 2 && await store.GetAsync(key, Cancellation) is { } stored)
                 {
-                    await (way == 0 ? store.DeleteAsync(key) : (Task)store.PutAsync(key, $"{stored.Value}".Replace("\"t0\"", $"\"{tag}\"")));
+                    await (way == 0
+                        ? store.DeleteAsync(key)
+                        : (Task)store.PutAsync(key, $"{stored.Value}".Replace("\"t0\"", $"\"{tag}\"")));
                     await (random.Next(10) == 0 ? store.CompactAsync((await store.PutAsync("k", "")).Revision) : Task.CompletedTask);
                 }
                 else
@@ -142,7 +145,8 @@ public sealed class IndexDeploymentTests
         {
             var holders = all.Where(one => $"{one.Value}".Contains($"\"{query.Split('/')[1]}\"", StringComparison.Ordinal)).ToList();
             var found = await shop.Call("find", query);
-            Assert.True(string.Join(' ', holders.Select(one => $"{one.Key}".Split('/')[^2])) == found, $"seed {_seed}: {query} finds {found}");
+            Assert.True(string.Join(' ', holders.Select(one => $"{one.Key}".Split('/')[^2])) == found,
+                $"seed {_seed}: {query} finds {found}");
             Assert.True(query[0] == 't' || holders.Count < 2, $"seed {_seed}: {query} is not unique");
         }
     }

@@ -97,7 +97,8 @@ public sealed class GranaryClientOptions
 
     /// <summary>
     /// Applies a connection string, such as <c>http://localhost:2379</c> or <c>Endpoints=https://a:2379,https://b:2379;UserName=app;Password=secret;CaFile=ca.pem</c>.
-    /// <c>Secret</c>, <c>SecretFile</c>, <c>TokenFile</c>, <c>CertificateFile</c>, <c>KeyFile</c> and the timeouts, in seconds, can be set too.
+    /// <c>Secret</c>, <c>SecretFile</c>, <c>TokenFile</c>, <c>CertificateFile</c>, <c>KeyFile</c> and the timeouts,
+    /// in seconds, can be set too.
     /// </summary>
     /// <exception cref="ArgumentException">The connection string is invalid.</exception>
     public void UseConnectionString(string connectionString)

@@ -14,7 +14,8 @@ internal static class Exposure
 
     private const string Remedy =
         $"Give every instance the same {ApplicationSecret.Setting} or {ApplicationSecret.FileSetting}, from `openssl rand -hex 32`, " +
-        $"and restart them together. If only trusted programs can reach the port, or to upgrade one instance at a time, set {Setting} to true.";
+        $"and restart them together. If only trusted programs can reach the port, or to upgrade one instance at a time, " +
+        $"set {Setting} to true.";
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 
@@ -24,7 +25,8 @@ internal static class Exposure
         var peers = server.PeerTls;
 
         // On PostgreSQL, the members register their self-signed certificates.
-        var verifiesPeers = peers.Secret is not null || peers.TrustedCaFile is not null || (peers.AutoTls && server.Engine == Engine.Postgres);
+        var verifiesPeers = peers.Secret is not null || peers.TrustedCaFile is not null
+            || (peers.AutoTls && server.Engine == Engine.Postgres);
         var open = Remote(server.ListenPeerUrls).FirstOrDefault(url => !url.IsSecure || !verifiesPeers)
             ?? ClientUrls(server).Concat(Remote([server.ListenOrleansUrl])).FirstOrDefault(static url => !url.IsSecure);
         return open is null ? null : $"Any machine that reaches {open} could read and change all of the application's state. {Remedy}";
@@ -44,7 +46,8 @@ internal static class Exposure
 
     private static IEnumerable<ListenUrl> Remote(IEnumerable<ListenUrl?> urls) => urls.Where(IsRemote)!;
 
-    private static IEnumerable<ListenUrl> ClientUrls(ServerOptions server) => Remote([.. server.ListenClientUrls, .. server.ListenClientHttpUrls]);
+    private static IEnumerable<ListenUrl> ClientUrls(ServerOptions server) =>
+        Remote([.. server.ListenClientUrls, .. server.ListenClientHttpUrls]);
 
     private static async Task RequireUsers(IServiceProvider server, ListenUrl url, CancellationToken cancellationToken)
     {
@@ -58,8 +61,9 @@ internal static class Exposure
         {
             throw new SettingsException(
                 $"Any machine that reaches {url} could read and change all of the application's state, because it needs no client " +
-                "certificate and no login. Set --trusted-ca-file, or start once with a client URL on loopback and run `etcdctl auth enable`. " +
-                $"Or remove the certificate, and set {ApplicationSecret.Setting}. If the network is trusted, set {Setting} to true.");
+                "certificate and no login. Set --trusted-ca-file, or start once with a client URL on loopback and run " +
+                $"`etcdctl auth enable`. Or remove the certificate, and set {ApplicationSecret.Setting}. " +
+                $"If the network is trusted, set {Setting} to true.");
         }
     }
 }

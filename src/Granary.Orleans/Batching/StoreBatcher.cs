@@ -38,7 +38,8 @@ internal sealed class StoreBatcher
             : QueueOf(write).Run(write, write.Key, write.Claims, write.EstimatedBytes, cancellationToken);
     }
 
-    private BatchQueue<StoreWrite, TxnResult> NewWriteQueue() => new(WriteOne, WriteAll, CallTimeout, TimeProvider.System) { HasWrites = true };
+    private BatchQueue<StoreWrite, TxnResult> NewWriteQueue() =>
+        new(WriteOne, WriteAll, CallTimeout, TimeProvider.System) { HasWrites = true };
 
     private BatchQueue<StoreWrite, TxnResult> QueueOf(StoreWrite write) => write.Mark is { } mark
         ? _marked.GetOrAdd(mark, static (_, batcher) => batcher.NewWriteQueue(), this)

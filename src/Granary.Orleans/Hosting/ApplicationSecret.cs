@@ -10,7 +10,7 @@ using Orleans.Connections.Security;
 
 namespace Granary.Orleans;
 
-/// <summary>Secures the connections of a silo or an Orleans client with <c>Granary:Secret</c>: those of Orleans, and those to the store.</summary>
+/// <summary>Secures the connections of a silo or an Orleans client, also those to the store, with <c>Granary:Secret</c>.</summary>
 /// <param name="secret">Null if the application has none.</param>
 internal sealed class ApplicationSecret(ClusterSecret? secret)
 {
@@ -49,7 +49,9 @@ internal sealed class ApplicationSecret(ClusterSecret? secret)
         var section = configuration?.GetSection(Setting);
 
         // A value from a later source, such as a variable, replaces an array.
-        var text = section?.Value is { Length: > 0 } own ? own : string.Join('\n', section?.GetChildren().Select(static one => one.Value) ?? []);
+        var text = section?.Value is { Length: > 0 } own
+            ? own
+            : string.Join('\n', section?.GetChildren().Select(static one => one.Value) ?? []);
         var root = services.GetService<IHostEnvironment>()?.ContentRootPath ?? "";
         var file = configuration?[FileSetting] is { Length: > 0 } path ? Path.Combine(root, path.Trim()) : null;
         try
@@ -94,6 +96,8 @@ internal sealed class ApplicationSecret(ClusterSecret? secret)
         ClientCertificateMode = RemoteCertificateMode.RequireCertificate,
         OnAuthenticateAsClient = static (_, handshake) => handshake.TargetHost = "localhost",
         RemoteCertificateValidation = (certificate, _, _) =>
-            secret.Error(certificate) is { } error ? throw new AuthenticationException($"{Setting} rejects the other side: {error}.") : true,
+            secret.Error(certificate) is { } error
+                ? throw new AuthenticationException($"{Setting} rejects the other side: {error}.")
+                : true,
     };
 }

@@ -15,11 +15,11 @@ public static class GranaryIndexExtensions
     /// <param name="silo">The silo.</param>
     /// <param name="name">The name by which queries refer to the index.</param>
     /// <param name="selector">
-    /// Returns a string, number, date, time, Guid, enum, Boolean, byte array or ID, a tuple of them, or a collection of such values. Null is
-    /// not indexed. It must depend only on the state. A change of its code, or of the methods that it calls, builds a new index.
+    /// Returns a string, number, date, time, Guid, enum, Boolean, byte array or ID, a tuple of them, or a collection of such values.
+    /// Null is not indexed. It must depend only on the state. A change of its code, or of a method that it calls, builds a new index.
     /// </param>
     /// <param name="unique">Whether a write that claims another state's value fails with <see cref="UniqueIndexException"/>.</param>
-    /// <param name="version">Raise it to rebuild the index after a change that the selector's code does not show, as in an override.</param>
+    /// <param name="version">Raise it to rebuild the index after a change that no code shows, as in a lookup table.</param>
     /// <param name="selectorText">The compiler supplies it.</param>
     /// <param name="ignoreCase">Whether strings that differ only in case are one value.</param>
     /// <exception cref="OrleansConfigurationException">No index takes the selector's results.</exception>

@@ -49,7 +49,8 @@ internal sealed class IndexCoverage(
                 return "it is transactional, and so is stored with its uncommitted versions";
             }
 
-            if (Covers(index, state.Type) && !states.IsInGranary(state.Storage) && services.GetKeyedService<IGrainStorage>(state.Storage) is not null)
+            var isForeign = Covers(index, state.Type) && !states.IsInGranary(state.Storage);
+            if (isForeign && services.GetKeyedService<IGrainStorage>(state.Storage) is not null)
             {
                 return $"it is in the storage '{state.Storage}', which is not Granary's";
             }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Granary.Client;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.Logging;
@@ -41,7 +40,7 @@ internal sealed partial class IndexDefinitions(
             if (created is null || !await Agrees(index, created, cancellationToken))
             {
                 index.Id = Enumerable.Range(0, records.Count + 1)
-                    .Select(number => StateIndex.Hash(string.Create(CultureInfo.InvariantCulture, $"{index.Fingerprint} {number}"), bytes: 6))
+                    .Select(number => StateIndex.Hash($"{index.Fingerprint} {number}", bytes: 6))
                     .First(id => !records.ContainsKey(id));
                 created = new IndexRecord();
             }
@@ -78,7 +77,7 @@ internal sealed partial class IndexDefinitions(
             .CommitAsync(cancellationToken);
     }
 
-    [LoggerMessage(1, LogLevel.Information, "The selector of the {Index} gives stored states other values than before, with the same code.")]
+    [LoggerMessage(1, LogLevel.Information, "The selector of the {Index} has the same code, but gives states other values.")]
     private static partial void LogChanged(ILogger logger, StateIndex index);
 
     private async Task<(Dictionary<string, IndexRecord> Records, long Revision)> ReadRecords(StateIndex index, CancellationToken token)
@@ -98,7 +97,8 @@ internal sealed partial class IndexDefinitions(
         Bytes? next = all.Key;
         for (var pages = 0; next is { } from && pages < MaxSamplePages && sample.Count == entries.KeyValues.Count; pages++)
         {
-            (var listed, next) = await IndexPass.ListStates(index, client, states, contents, KeyRange.Between(from, all.End), cancellationToken);
+            var rest = KeyRange.Between(from, all.End);
+            (var listed, next) = await IndexPass.ListStates(index, client, states, contents, rest, cancellationToken);
             sample.AddRange(listed.Take(SampleSize).Select(static state => ((string?)null, state.Key)));
         }
 

@@ -125,7 +125,7 @@ internal sealed partial class IndexEntries(
         var unique = Array.FindAll(values, value => index.IsExclusive(value) && state.Values.ContainsKey(value));
         var result = mayExist ? await Run(entries.Select(static entry => Op.Range(entry, Count))) : null;
         var corrections = values.Index()
-            .Where(one => state.Values.ContainsKey(one.Item) != (result is { HasSucceeded: true } && result.Results[one.Index].Range!.Count > 0))
+            .Where(one => state.Values.ContainsKey(one.Item) != Exists(one.Index))
             .Select(one => state.Values.ContainsKey(one.Item) ? Op.Put(entries[one.Index], default) : Op.Delete(entries[one.Index]))
             .ToList();
         result = result is null || (result.HasSucceeded && corrections.Count > 0) ? await Run(corrections) : result;
@@ -140,6 +140,8 @@ internal sealed partial class IndexEntries(
         }
 
         return result.Revision;
+
+        bool Exists(int entry) => result is { HasSucceeded: true } && result.Results[entry].Range!.Count > 0;
 
         Task<TxnResult> Run(IEnumerable<Operation> operations)
         {

@@ -43,7 +43,8 @@ internal sealed class IndexExtension(IEnumerable<StateIndex> indexes, IServicePr
         var count = values.Sum(static ofIndex => ofIndex.Count);
         if (count > StateIndex.MaxValues)
         {
-            throw new ArgumentException($"The state of {change.Grain} has {count} indexed values, and the limit is {StateIndex.MaxValues}.");
+            throw new ArgumentException(
+                $"The state of {change.Grain} has {count} indexed values, and the limit is {StateIndex.MaxValues}.");
         }
 
         return count == 0 || IsRecognizable(change)
@@ -67,8 +68,8 @@ internal sealed class IndexExtension(IEnumerable<StateIndex> indexes, IServicePr
 
     private sealed record StoredValues(Bytes Key, string? ETag, Dictionary<string, object>[] Values);
 
-    private sealed class EntryChanges<T>(IndexExtension owner, StateIndex[] indexes, Dictionary<string, object>[] values, StateChange<T> change)
-        : IFurtherOperations
+    private sealed class EntryChanges<T>(
+        IndexExtension owner, StateIndex[] indexes, Dictionary<string, object>[] values, StateChange<T> change) : IFurtherOperations
     {
         private readonly List<(StateIndex Index, string Encoded, object Value)> _claims = [];
 

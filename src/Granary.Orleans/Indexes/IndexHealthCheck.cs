@@ -13,7 +13,8 @@ internal sealed class IndexHealthCheck(IEnumerable<StateIndex> indexes, IndexRea
         try
         {
             var all = await Task.WhenAll(indexes.Select(index => reader.StatusOf(index, cancellationToken)));
-            var faults = all.Where(static status => status is not { IsComplete: true, Duplicates: [] }).Select(static one => one.Description);
+            var faults = all.Where(static status => status is not { IsComplete: true, Duplicates: [] })
+                .Select(static one => one.Description);
             return string.Join(' ', faults) is { Length: > 0 } text ? HealthCheckResult.Degraded(text) : HealthCheckResult.Healthy();
         }
         catch (Exception exception) when (exception is GranaryException or IndexNotReadyException)

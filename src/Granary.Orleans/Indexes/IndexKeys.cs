@@ -30,7 +30,8 @@ internal sealed class IndexKeys(IOptions<ClusterOptions> cluster)
     public string TagOf(StateIndex index) => StateIndex.Hash(Folder(index), bytes: 6);
 
     /// <summary>Returns the prefix of all definitions of an index.</summary>
-    public string AllDefinitions(Type stateType, string name) => $"{Prefix}{Uri.EscapeDataString($"{stateType}")}/{Uri.EscapeDataString(name)}/";
+    public string AllDefinitions(Type stateType, string name) =>
+        $"{Prefix}{Uri.EscapeDataString($"{stateType}")}/{Uri.EscapeDataString(name)}/";
 
     public string AllDefinitions(StateIndex index) =>
         _prefixes.GetOrAdd(index, static (index, keys) => keys.AllDefinitions(index.StateType, index.Name), this);

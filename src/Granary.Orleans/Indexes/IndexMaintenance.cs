@@ -114,7 +114,8 @@ internal sealed partial class IndexMaintenance(
         // The next start then has nothing to replay.
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(StopTimeout);
-        Task advancing = Task.WhenAll(indexes.Select(index => Task.Run(() => TryAdvance(index, TimeSpan.Zero, timeout.Token), timeout.Token)));
+        Task advancing = Task.WhenAll(
+            indexes.Select(index => Task.Run(() => TryAdvance(index, TimeSpan.Zero, timeout.Token), timeout.Token)));
         await advancing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _stopping.CancelAsync();
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -161,8 +162,11 @@ internal sealed partial class IndexMaintenance(
             var settled = index.Changes.Settled(follower.Revision);
 
             // A gap may have opened meanwhile.
-            var advanced = record with { Revision = Math.Max(record.Revision, settled), IsBuilt = true, PassRevision = 0, Error = null };
-            await (record.Revision >= index.Changes.From ? advanced.TrySave(client, keys.Record(index), index, cancellationToken) : Task.CompletedTask);
+            if (record.Revision >= index.Changes.From)
+            {
+                var advanced = record.WithoutPass() with { Revision = Math.Max(record.Revision, settled), IsBuilt = true };
+                await advanced.TrySave(client, keys.Record(index), index, cancellationToken);
+            }
         }
 
         return record.Revision >= index.Changes.From;

@@ -119,7 +119,8 @@ internal sealed partial class IndexPass(
         var range = KeyRange.Prefix(keys.Entries(index, ""));
         range = KeyRange.Between(record.NextKey ?? range.Key, range.End);
         var page = await client.RangeAsync(range, KeysOnly with { Limit = PageSize }, cancellationToken);
-        var byState = page.KeyValues.Select(entry => keys.Parse(index, entry.Key)).GroupBy(static one => one.State, static one => one.Value);
+        var byState = page.KeyValues.Select(entry => keys.Parse(index, entry.Key))
+            .GroupBy(static one => one.State, static one => one.Value);
         var outdated = await Task.WhenAll(byState.Select(async state =>
         {
             var read = await _batcher.Write(new StoreWrite(state.Key, 0, Op.Range(state.Key, KeysOnly)), cancellationToken);
@@ -152,7 +153,8 @@ internal sealed partial class IndexPass(
             throw new InvalidOperationException(blocked.Error);
         }
 
-        record = record with { NextKey = next?.ToArray(), IndexedStates = record.IndexedStates + changed.Count, Error = null, BlockingState = null };
+        var indexed = record.IndexedStates + changed.Count;
+        record = record with { NextKey = next?.ToArray(), IndexedStates = indexed, Error = null, BlockingState = null };
         return next is null ? await Finish(record, cancellationToken) : record;
     }
 

@@ -55,7 +55,8 @@ internal sealed partial class IndexReader(
     {
         var listing = await ReadsOf(index).Run(Op.Range(keys.Mark, CountOnly), keys.Mark, cancellationToken);
         var obstacle = await ObstacleOf(index, listing, WaitTime, claimant: null, cancellationToken);
-        return (listing.Record, obstacle, IsBlocked(index, listing.Record) || index.Changes.Failure is not null || follower.Failure is not null);
+        var hasFailed = (index.Changes.Failure ?? follower.Failure) is not null;
+        return (listing.Record, obstacle, hasFailed || IsBlocked(index, listing.Record));
     }
 
     /// <summary>Reports an entry that disagrees with its state, although it is not suspect. A pass then checks the whole index.</summary>
@@ -180,7 +181,8 @@ internal sealed partial class IndexReader(
             var (stored, record) = (read.Results[0].Range!.KeyValues.SingleOrDefault(), _record);
             _record = record = record.ModRevision == stored?.ModRevision ? record : IndexRecord.Of(stored);
             var isMarked = read.Results[1].Range!.KeyValues.SingleOrDefault()?.ModRevision == read.Revision;
-            return read.Results.Skip(_status.Length).Select(result => new Listing(result.Range! with { Revision = read.Revision }, record, isMarked));
+            return read.Results.Skip(_status.Length)
+                .Select(result => new Listing(result.Range! with { Revision = read.Revision }, record, isMarked));
         }
     }
 }

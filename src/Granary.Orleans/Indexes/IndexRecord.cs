@@ -59,7 +59,9 @@ internal sealed record IndexRecord
     }
 
     /// <summary>Returns a record that needs a pass over all entries and states.</summary>
-    public IndexRecord Distrusted() => this with { Revision = 0, PassRevision = 0, NextKey = null, Error = null, BlockingState = null };
+    public IndexRecord Distrusted() => WithoutPass() with { Revision = 0 };
+
+    public IndexRecord WithoutPass() => this with { PassRevision = 0, NextKey = null, Error = null, BlockingState = null };
 
     /// <summary>Stores this record unless its key has changed since it was read. Returns the stored one, or null.</summary>
     public async Task<IndexRecord?> TrySave(IGranaryClient client, Bytes key, StateIndex index, CancellationToken cancellationToken)

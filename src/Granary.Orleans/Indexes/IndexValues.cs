@@ -40,7 +40,7 @@ internal static class IndexValues
 
     private static readonly ConcurrentDictionary<Type, PropertyInfo?> IdProperties = new();
 
-    /// <summary>Returns the values of a selector's result: the elements of a collection, without null or a tuple that starts with it.</summary>
+    /// <summary>Returns the values of a selector's result, without null or a tuple that starts with it.</summary>
     public static IEnumerable<object> Flatten(object? selected)
     {
         var values = selected is IEnumerable many and not (string or byte[]) ? many.Cast<object?>() : [selected];

@@ -57,7 +57,8 @@ internal sealed class SelectorCode
     /// <summary>A member that it calls whose result depends on the time, the time zone or the process; null if there is none.</summary>
     public string? UnrepeatableCall { get; private set; }
 
-    private static bool IsGenerated(MemberInfo? member) => member is not null && (member.Name[0] == '<' || IsGenerated(member.DeclaringType));
+    private static bool IsGenerated(MemberInfo? member) =>
+        member is not null && (member.Name[0] == '<' || IsGenerated(member.DeclaringType));
 
     private static bool IsOfPlatform(MethodBase method) =>
         method.Module.Assembly.GetName().Name!.Split('.')[0] is "System" or "Microsoft" or "Orleans" or "FSharp";
@@ -83,7 +84,8 @@ internal sealed class SelectorCode
     private static IEnumerable<(OpCode Code, object? Operand)> InstructionsOf(MethodBase method)
     {
         var bytes = method is DynamicMethod ? [] : method.GetMethodBody()?.GetILAsByteArray() ?? [];
-        var (ofType, ofMethod) = (method.DeclaringType?.GetGenericArguments(), method.IsGenericMethod ? method.GetGenericArguments() : null);
+        var ofType = method.DeclaringType?.GetGenericArguments();
+        var ofMethod = method.IsGenericMethod ? method.GetGenericArguments() : null;
         for (var at = 0; at < bytes.Length;)
         {
             var code = Codes[bytes[at] == 0xFE ? (short)(0xFE00 | bytes[at + 1]) : bytes[at]];
@@ -146,7 +148,9 @@ internal sealed class SelectorCode
             UnrepeatableCall ??= Unrepeatable.Contains(name) ? name.Replace("get_", "", StringComparison.Ordinal) : null;
 
             // A delegate's constructor is the same for every signature, which may have generated types.
-            return method.IsConstructor && method.DeclaringType!.IsAssignableTo(typeof(Delegate)) ? "delegate" : $"{method.DeclaringType} {method}";
+            return method.IsConstructor && method.DeclaringType!.IsAssignableTo(typeof(Delegate))
+                ? "delegate"
+                : $"{method.DeclaringType} {method}";
         }
 
         if (method.GetCustomAttribute<StateMachineAttribute>()?.StateMachineType.GetMethod("MoveNext", Instance) is { } iterator)

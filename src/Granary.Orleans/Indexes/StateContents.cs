@@ -18,7 +18,8 @@ internal sealed partial class StateContents(
 {
     private const int HeadBytes = 2048;
 
-    private static readonly MethodInfo DeserializeAs = typeof(StateContents).GetMethod(nameof(Read), BindingFlags.NonPublic | BindingFlags.Static)!;
+    private static readonly MethodInfo DeserializeAs =
+        typeof(StateContents).GetMethod(nameof(Read), BindingFlags.NonPublic | BindingFlags.Static)!;
 
     private readonly ConcurrentDictionary<string, Type?> _named = new();
     private readonly ConcurrentDictionary<Type, Func<GranaryGrainStorage, KeyValue, object?>> _readers = new();
@@ -51,7 +52,7 @@ internal sealed partial class StateContents(
     public Type? TypeOf(StateAddress address, Bytes value) => DeclaredTypeOf(address)
         ?? (TypeNameIn(value.Span) is { } name ? _named.GetOrAdd(name, Resolve) : null);
 
-    /// <summary>Returns what an index needs of a state's key-value, with the content of its chunks; null if the index does not cover it.</summary>
+    /// <summary>Reads a key-value that has the content of its chunks. Returns null if the index does not cover it.</summary>
     /// <exception cref="InvalidOperationException">The state cannot be read.</exception>
     public object? Deserialize(StateIndex index, StateAddress address, KeyValue? stored) => Deserialize([index], address, stored);
 
@@ -80,7 +81,7 @@ internal sealed partial class StateContents(
         }
     }
 
-    [LoggerMessage(4, LogLevel.Warning, "Indexes leave out the states under {Prefix}, because no grain class of this silo declares their type.")]
+    [LoggerMessage(4, LogLevel.Warning, "Indexes leave out the states under {Prefix}, whose type no grain class of this silo declares.")]
     private static partial void LogUnknown(ILogger logger, string prefix);
 
     [GeneratedRegex("""^\s*\{\s*("\$id":\s*"1",\s*)?"\$type":\s*"(?<name>[^"]*)""")]

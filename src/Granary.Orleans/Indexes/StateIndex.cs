@@ -112,7 +112,7 @@ internal sealed class StateIndex
 
         return values.Count <= MaxValues
             ? values
-            : throw new ArgumentException($"The {this} cannot take this state: it has {values.Count} values, and the limit is {MaxValues}.");
+            : throw new ArgumentException($"The {this} cannot take {values.Count} values of one state: the limit is {MaxValues}.");
     }
 
     /// <summary>Whether no other state may have an encoded value.</summary>

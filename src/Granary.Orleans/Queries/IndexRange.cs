@@ -72,8 +72,8 @@ internal sealed record IndexRange(KeyRange Keys, string[] Parts)
             if (kinds[i] != Parts[i][0] && kinds[i] != IndexValues.Null[0] && Parts[i] != IndexValues.Null)
             {
                 var where = kinds.Length > 1 ? $" as item {i + 1}" : "";
-                throw new ArgumentException(
-                    $"The {index} has {IndexValues.DescribeKind(kinds[i])}{where}, but the query has {IndexValues.DescribeKind(Parts[i][0])}.");
+                var (held, asked) = (IndexValues.DescribeKind(kinds[i]), IndexValues.DescribeKind(Parts[i][0]));
+                throw new ArgumentException($"The {index} has {held}{where}, but the query has {asked}.");
             }
         }
     }

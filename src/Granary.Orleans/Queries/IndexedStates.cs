@@ -15,7 +15,8 @@ internal sealed class IndexedStates<TState>(IndexSources sources, StateIndex ind
 {
     private static readonly RangeOptions CountOnly = new() { CountOnly = true };
 
-    public async IAsyncEnumerable<SourceItem<TState>> Read(KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)
+    public async IAsyncEnumerable<SourceItem<TState>> Read(
+        KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)
     {
         Bytes folder = sources.Keys.Folder(index);
         var page = await ReadEntries(folder, range, read.Options, token);
@@ -38,8 +39,10 @@ internal sealed class IndexedStates<TState>(IndexSources sources, StateIndex ind
                 throw await sources.Reader.Distrust(index, page, candidate.Key, token);
             }
 
-            var found = isMatch ? new FoundState<TState>(address!.Grain, address.StateName, read.WithStates ? (TState)state! : default) : null;
-            yield return new SourceItem<TState>(candidate.Entry.Memory[folder.Length..], found, page.Entries.HasMore || i < candidates.Count - 1);
+            var result = isMatch && read.WithStates ? (TState)state! : default;
+            var found = isMatch ? new FoundState<TState>(address!.Grain, address.StateName, result) : null;
+            var hasMore = page.Entries.HasMore || i < candidates.Count - 1;
+            yield return new SourceItem<TState>(candidate.Entry.Memory[folder.Length..], found, hasMore);
         }
     }
 
@@ -57,7 +60,8 @@ internal sealed class IndexedStates<TState>(IndexSources sources, StateIndex ind
         foreach (var part in read.Suspects.Chunk(64))
         {
             var counts = part.Select(entry => Op.Range(entry, CountOnly with { Revision = revision }));
-            count -= (await sources.Client.Txn().Then([.. counts]).CommitAsync(cancellationToken)).Results.Sum(static one => one.Range!.Count);
+            var counted = await sources.Client.Txn().Then([.. counts]).CommitAsync(cancellationToken);
+            count -= counted.Results.Sum(static one => one.Range!.Count);
         }
 
         return count;

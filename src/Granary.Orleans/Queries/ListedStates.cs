@@ -8,7 +8,8 @@ namespace Granary.Orleans.Queries;
 internal sealed class ListedStates<TState>(IGranaryClient client, StoredStates states, StateVersions versions, string keyPrefix)
     : IStateSource<TState>
 {
-    public async IAsyncEnumerable<SourceItem<TState>> Read(KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)
+    public async IAsyncEnumerable<SourceItem<TState>> Read(
+        KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)
     {
         if (!await states.AreAllHere(token))
         {

@@ -8,7 +8,7 @@ public sealed class TestOutbox : GranaryOutbox
 {
     private readonly List<(StreamId Stream, object? Item)> _staged = [];
 
-    /// <summary>The items since the last <see cref="GranaryOutbox.Clear"/>, in their order. They are the grain's objects, not copies.</summary>
+    /// <summary>The items since the last <see cref="GranaryOutbox.Clear"/>, in order. They are not copies.</summary>
     public IReadOnlyList<(StreamId Stream, object? Item)> Staged => _staged;
 
     private protected override System.Collections.IList Waiting => _staged;

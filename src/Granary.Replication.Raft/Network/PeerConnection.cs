@@ -128,7 +128,9 @@ internal sealed class PeerConnection : IDuplexPipe, IDisposable
 
             if (read.IsCompleted)
             {
-                throw new EndOfStreamException(Remote is null ? "the connection was closed before the first response: compare the secrets or the peer TLS settings" : "the connection was closed");
+                throw new EndOfStreamException(Remote is null
+                    ? "the connection was closed before the first response: compare the secrets or the peer TLS settings"
+                    : "the connection was closed");
             }
 
             _input.AdvanceTo(read.Buffer.Start, read.Buffer.End);

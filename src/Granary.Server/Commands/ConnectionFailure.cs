@@ -11,8 +11,8 @@ namespace Granary.Server.Commands;
 internal static class ConnectionFailure
 {
     private const string Unresponsive =
-        "the server closed the connection without a response: if it uses TLS, write https://HOST:PORT; if it requires a client certificate, pass one with --cert and --key"
-        + "; if it has a cluster secret, pass --secret-file";
+        "the server closed the connection without a response: if it uses TLS, write https://HOST:PORT; "
+        + "if it requires a client certificate, pass one with --cert and --key; if it has a cluster secret, pass --secret-file";
 
     /// <summary>Whether a later attempt may succeed. After a rejected token, that attempt logs in again.</summary>
     public static bool IsTransient(GranaryException exception) =>

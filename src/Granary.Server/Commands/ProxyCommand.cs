@@ -26,15 +26,15 @@ internal static class ProxyCommand
             port,
         };
         command.SetAction((parsed, cancellationToken) => CommandErrors.Run(
-            () => Run(
-                RemoteServer.UrlOf(parsed.GetRequiredValue(endpoint)), secret.Require(parsed).Text, parsed.GetValue(port), cancellationToken),
+            () => Run(parsed.GetRequiredValue(endpoint), secret.Require(parsed).Text, parsed.GetValue(port), cancellationToken),
             cancellationToken,
             afterInterrupt: "the proxy is closed"));
         return command;
     }
 
-    private static async Task<int> Run(Uri member, string secret, int port, CancellationToken cancellationToken)
+    private static async Task<int> Run(string endpoint, string secret, int port, CancellationToken cancellationToken)
     {
+        var member = RemoteServer.UrlOf(endpoint);
         var tls = ClientTls.OptionsOf(ClientSettings.SecretOf(secret, file: null, prefix: "")!);
         tls.TargetHost = member.IdnHost;
 
@@ -86,7 +86,8 @@ internal static class ProxyCommand
             await stream.AuthenticateAsClientAsync(tls, timeout.Token);
             return stream;
         }
-        catch (Exception exception) when (exception is SocketException or IOException or AuthenticationException or OperationCanceledException)
+        catch (Exception exception)
+            when (exception is SocketException or IOException or AuthenticationException or OperationCanceledException)
         {
             var hint = socket.Connected ? " It must be the client port of a member with this secret" : "";
             socket.Dispose();

@@ -18,8 +18,8 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
     private readonly Option<string> _endpoints = new("--endpoints", "--endpoint")
     {
         Description = $"{purpose}, comma-separated, each HOST:PORT or a URL. [default: ETCDCTL_ENDPOINTS, or {DefaultEndpoint}] "
-            + "With ETCDCTL_ENDPOINTS, the credentials default to ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY. "
-            + $"Without certificates, the secret defaults to {SecretArgument.Variables}.",
+            + "With ETCDCTL_ENDPOINTS, the credentials default to ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and "
+            + $"ETCDCTL_KEY. Without certificates, the secret defaults to {SecretArgument.Variables}.",
         HelpName = "ENDPOINT,...",
     };
 
@@ -100,7 +100,9 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
     private static string? Etcdctl(string setting) => Environment.GetEnvironmentVariable($"ETCDCTL_{setting}") is { Length: > 0 } value ? value : null;
 
     private static EndpointOptions WithInheritedSecret(EndpointOptions options) =>
-        options is { Secret: null, AuthorityFile: null, CertificateFile: null } ? options with { Secret = SecretArgument.FromEnvironment() } : options;
+        options is { Secret: null, AuthorityFile: null, CertificateFile: null }
+            ? options with { Secret = SecretArgument.FromEnvironment() }
+            : options;
 
     private static EndpointOptions WithEtcdctlCertificates(EndpointOptions options)
     {

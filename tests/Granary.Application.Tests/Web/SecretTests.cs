@@ -46,7 +46,8 @@ public sealed class SecretTests : WebTest
         using var certificate = X509Certificate2.CreateFromPemFile(issued.CertificateFile, issued.KeyFile);
         await Start(silo => silo.UseGranary().UseTls(certificate, Trust), "Granary:Engine=memory", $"Granary:Secret={_secret}", Gateway());
 
-        using var client = await StartClient($"ConnectionStrings:granary={StoreUrl};Secret={_secret}", own => own.UseTls(certificate, Trust));
+        using var client = await StartClient(
+            $"ConnectionStrings:granary={StoreUrl};Secret={_secret}", own => own.UseTls(certificate, Trust));
 
         Assert.Equal(0, await Cart(client, "a").Count());
         await client.StopAsync(Cancellation);

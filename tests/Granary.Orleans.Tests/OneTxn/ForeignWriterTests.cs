@@ -31,7 +31,9 @@ public abstract class ForeignWriterTests(BothServers servers, Product product) :
     public async Task Queries_counts_and_claims_are_right_before_any_entry_is_repaired()
     {
         _cluster.Hosts[0].Calls().OnWrite = request => Task.FromResult(
-            FaultyCalls.HasKey(request, "/entries/") && !FaultyCalls.HasKey(request, "!indexed") ? WriteFault.LostRequest : WriteFault.None);
+            FaultyCalls.HasKey(request, "/entries/") && !FaultyCalls.HasKey(request, "!indexed")
+                ? WriteFault.LostRequest
+                : WriteFault.None);
 
         await _cluster.Edit("a", new Account { Email = "z", Age = 9 });
         await _cluster.Edit("b", null);

@@ -32,7 +32,8 @@ public sealed class IndexCoverageTests(BothServers servers) : IAsyncDisposable
         await _cluster.Grain<IJournaledPartyGrain>("new").Register("4");
 
         var found = await _cluster.States().FindInRange<Party>("number").ToListAsync(Cancellation);
-        Assert.Equal(["Supplier 1", "Party 2", "Supplier 3", "Party 4"], found.Select(one => $"{one.State!.GetType().Name} {one.State.Number}"));
+        Assert.Equal(["Supplier 1", "Party 2", "Supplier 3", "Party 4"],
+            found.Select(one => $"{one.State!.GetType().Name} {one.State.Number}"));
         await Assert.ThrowsAsync<UniqueIndexException>(() => _cluster.Grain<ISupplierGrain>("late").Register("2"));
     }
 

@@ -71,7 +71,8 @@ public sealed class IndexValueTests
     [Fact]
     public void Times_and_byte_arrays_sort_by_their_values()
     {
-        AssertOrder(new[] { TimeSpan.MinValue, TimeSpan.FromTicks(-1), TimeSpan.Zero, TimeSpan.FromDays(1) }.Select(one => IndexValues.Encode(one)));
+        AssertOrder(new[] { TimeSpan.MinValue, TimeSpan.FromTicks(-1), TimeSpan.Zero, TimeSpan.FromDays(1) }
+            .Select(one => IndexValues.Encode(one)));
         AssertOrder(new byte[][] { [], [0], [0, 0], [9], [10], [255] }.Select(IndexValues.Encode));
         Assert.Single(IndexValues.Flatten(new byte[] { 1, 2 }));
     }

@@ -72,10 +72,12 @@ public abstract class QueryTests(BothServers servers, Product product) : IAsyncL
     [Fact]
     public async Task A_compound_index_has_equality_on_leading_items_and_a_range_on_the_next_in_both_orders()
     {
-        await _cluster.Redeploy(silo => silo.AddGranaryIndex<Account>("by", one => (one.Notes, one.Email, one.Age), unique: true, ignoreCase: true));
+        await _cluster.Redeploy(
+            silo => silo.AddGranaryIndex<Account>("by", one => (one.Notes, one.Email, one.Age), unique: true, ignoreCase: true));
         (string Tenant, string? Status, int Age)[] rows =
             [("x", null, 1), ("x", "open", -1), ("X", "Open", 2), ("x", "open", 10), ("x", "opened", 0), ("xy", "open", 5), ("x", null, 1)];
-        await Task.WhenAll(rows.Select((row, i) => _cluster.Save($"{i}", new Account { Notes = row.Tenant, Email = row.Status, Age = row.Age })));
+        await Task.WhenAll(rows.Select((row, i) =>
+            _cluster.Save($"{i}", new Account { Notes = row.Tenant, Email = row.Status, Age = row.Age })));
 
         var newest = await States.Find<Account>("by", ("x", "OPEN")).Descending().GetPageAsync(2, null, Cancellation);
         var older = await States.Find<Account>("by", ("x", "OPEN")).Descending().GetPageAsync(2, newest.NextToken, Cancellation);

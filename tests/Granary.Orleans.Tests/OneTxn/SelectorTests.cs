@@ -56,7 +56,8 @@ public sealed class SelectorTests
         ];
 
         Assert.All(wrong, selector =>
-            Assert.Contains("index 'a' of Account returns", Assert.Throws<OrleansConfigurationException>(() => Fingerprint(selector)).Message));
+            Assert.Contains("index 'a' of Account returns",
+                Assert.Throws<OrleansConfigurationException>(() => Fingerprint(selector)).Message));
     }
 
     [Fact]
@@ -74,7 +75,8 @@ public sealed class SelectorTests
 
     [Fact]
     public void A_selector_that_reads_the_clock_is_refused() => Assert.Contains(
-        "calls DateTime.UtcNow", Assert.Throws<OrleansConfigurationException>(() => Fingerprint(p => DateTime.UtcNow.Year - p.Age)).Message);
+        "calls DateTime.UtcNow",
+            Assert.Throws<OrleansConfigurationException>(() => Fingerprint(p => DateTime.UtcNow.Year - p.Age)).Message);
 
     private static string Fingerprint(Func<Account, object?> selector) => StateIndex.Of("a", selector, false, false, 0, "").Fingerprint;
 }

@@ -18,11 +18,13 @@ public sealed class UnitTestingTests
         states.Set(typeof(UserGrain), "d", new Account { Email = "y", Age = 4 });
         states.Set(typeof(UserGrain), "c", null);
 
-        var page = await states.Find<Account>("recent", "x").Descending().GetPageAsync(1, null, TestContext.Current.CancellationToken);
-        var rest = await states.Find<Account>("recent", "x").Descending().GetPageAsync(5, page.NextToken, TestContext.Current.CancellationToken);
+        var newest = states.Find<Account>("recent", "x").Descending();
+        var page = await newest.GetPageAsync(1, null, TestContext.Current.CancellationToken);
+        var rest = await newest.GetPageAsync(5, page.NextToken, TestContext.Current.CancellationToken);
 
         Assert.Equal(2, page.Items.Single().State!.Age);
-        Assert.Equal((GrainId.Create("user", "a"), first, null), (rest.Items.Single().GrainId, rest.Items.Single().GrainId, rest.NextToken));
+        Assert.Equal(GrainId.Create("user", "a"), first);
+        Assert.Equal((first, null), (rest.Items.Single().GrainId, rest.NextToken));
         Assert.Equal(["a", "b", "d"], await states.List<Account>(typeof(UserGrain)).Keys());
         await Assert.ThrowsAsync<ArgumentException>(() => states.Find<Account>("recent", 1).Keys());
     }

@@ -25,7 +25,8 @@ public sealed class ClusterSecretTests : IDisposable
     // Members of different releases must derive the same CA. The name is from an independent implementation.
     [Fact]
     public void The_derivation_is_stable() =>
-        Assert.Equal("CN=Granary secret 6363280FFC39C2C4", ClusterSecret.Parse("3f9a1c7be25d48f0a6c3917d5be8042fd1a7").Authorities[0].Subject);
+        Assert.Equal("CN=Granary secret 6363280FFC39C2C4",
+            ClusterSecret.Parse("3f9a1c7be25d48f0a6c3917d5be8042fd1a7").Authorities[0].Subject);
 
     [Theory]
     [InlineData("")]
@@ -69,7 +70,8 @@ public sealed class ClusterSecretTests : IDisposable
         var (endpoint, files) = (group.Servers[0].Endpoint, Path.Combine(_home.FullName, "client"));
 
         var written = await Tool.Granary(Cancellation, "certificate", files, "--secret-file", SecretFile);
-        string[] etcdctl = [$"--endpoints=https://{endpoint}", $"--cacert={files}/ca.pem", $"--cert={files}/cert.pem", $"--key={files}/key.pem"];
+        string[] etcdctl =
+            [$"--endpoints=https://{endpoint}", $"--cacert={files}/ca.pem", $"--cert={files}/cert.pem", $"--key={files}/key.pem"];
         var health = await Tool.End(
             Tool.Start(EtcdBinaries.Etcdctl, [.. etcdctl, "--command-timeout=60s", "endpoint", "health", "--cluster"]), Cancellation);
         var status = await Tool.End(Tool.StartGranary([("GRANARY_SECRET", _secret)], ["status", "--endpoint", endpoint]), Cancellation);
@@ -92,7 +94,8 @@ public sealed class ClusterSecretTests : IDisposable
         try
         {
             Assert.Contains("/console/", await proxy.StandardOutput.ReadLineAsync(Cancellation));
-            var put = await Tool.End(Tool.Start(EtcdBinaries.Etcdctl, [$"--endpoints={url}", "--command-timeout=60s", "put", "a", "1"]), Cancellation);
+            var put = await Tool.End(
+                Tool.Start(EtcdBinaries.Etcdctl, [$"--endpoints={url}", "--command-timeout=60s", "put", "a", "1"]), Cancellation);
             using var rebound = new HttpRequestMessage(HttpMethod.Get, $"{url}/kv/a") { Headers = { Host = "page.test" } };
 
             Assert.True(put.ExitCode == 0, put.All);
