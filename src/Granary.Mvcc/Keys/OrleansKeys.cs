@@ -8,16 +8,21 @@ public static class OrleansKeys
     // The state's type, the index's name and the hash of its definition.
     private const int IndexIdSegments = 3;
 
-    /// <summary>Whether a key holds a silo's heartbeat or a subscription's checkpoint, which even an idle application overwrites.</summary>
-    public static bool IsBookkeeping(ReadOnlySpan<byte> key) =>
-        InApplication(key) is var own && (own.StartsWith("membership/alive/"u8) || own.StartsWith("streams/checkpoints/"u8));
+    /// <summary>Whether even an idle application overwrites a key: a heartbeat, a checkpoint, or an index's record or mark.</summary>
+    public static bool IsBookkeeping(ReadOnlySpan<byte> key)
+    {
+        var own = InApplication(key);
+        return own.StartsWith("membership/alive/"u8) || own.StartsWith("streams/checkpoints/"u8) || own.SequenceEqual("storage/!indexed"u8)
+            || (own.StartsWith("indexes/"u8) && Skip(own, IndexIdSegments).StartsWith("!records/"u8));
+    }
 
-    /// <summary>Cuts the key of an index's entry off before its value. Any other key is returned as it is.</summary>
+    /// <summary>Cuts the key of an index's entry or duplicate off before its value. Any other key is returned as it is.</summary>
     public static ByteString WithoutIndexedValue(ByteString key)
     {
         var own = InApplication(key.Span);
         var inIndex = own.StartsWith("indexes/"u8) ? Skip(own, 1 + IndexIdSegments) : [];
-        return inIndex.StartsWith("entries/"u8) ? ByteString.CopyFrom(key.Span[..^Skip(inIndex, 1).Length]) : key;
+        var hasValue = inIndex.StartsWith("entries/"u8) || inIndex.StartsWith("duplicates/"u8);
+        return hasValue ? ByteString.CopyFrom(key.Span[..^Skip(inIndex, 1).Length]) : key;
     }
 
     // What follows the service's or the cluster's ID.

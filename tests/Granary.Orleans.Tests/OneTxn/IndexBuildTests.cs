@@ -122,7 +122,7 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_duplicate_is_in_no_log_and_leaves_the_record_with_its_last_state()
+    public async Task A_duplicate_is_in_no_log_and_leaves_the_index_with_its_last_state()
     {
         const string Address = "zq9.forget.me@private.example";
         await _cluster.AddAccountSilo();
@@ -138,10 +138,9 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
         Assert.Equal(Address, refused.Value);
         Assert.DoesNotContain("zq9", $"{refused} {tooLong}", StringComparison.Ordinal);
         Assert.Equal(0, _cluster.Log.CountOf("zq9"));
-
-        // A silo that joins advances the record immediately.
-        await _cluster.AddAccountSilo(AccountCluster.AddIndexes);
-        await Eventually.Holds("the record has no value", async () => (await Status("email")).Duplicates is [], Generous, Cancellation);
+        Assert.Empty((await Status("email")).Duplicates);
+        var stored = await _cluster.Store.RangeAsync(KeyRange.Prefix(_cluster.IndexPrefix), cancellationToken: Cancellation);
+        Assert.DoesNotContain(stored.KeyValues, one => $"{one.Key}{one.Value}".Contains("zq9", StringComparison.Ordinal));
     }
 
     [Fact]
