@@ -10,7 +10,7 @@ namespace Granary.Settings;
 #else
 using Granary.Platform;
 
-namespace Granary.Client.Connections;
+namespace Granary.Client;
 #endif
 
 /// <summary>The secret that all programs of a cluster share, and the certificates with which they prove it to each other in TLS.</summary>

@@ -110,9 +110,9 @@ public sealed class IndexDeploymentTests
                 var key = $"{Customers}{customer}/state";
                 if (way < 2 && await store.GetAsync(key, Cancellation) is { } stored)
                 {
-                    await (way == 0
-                        ? store.DeleteAsync(key)
-                        : (Task)store.PutAsync(key, $"{stored.Value}".Replace("\"t0\"", $"\"{tag}\"")));
+                    // An edit of an outdated version could bring back an address that another customer has taken.
+                    var edit = way == 0 ? Op.Delete(key) : Op.Put(key, $"{stored.Value}".Replace("\"t0\"", $"\"{tag}\""));
+                    await store.Txn().If(When.ModRevision(key) == stored.ModRevision).Then(edit).CommitAsync(Cancellation);
                     await (random.Next(10) == 0 ? store.CompactAsync((await store.PutAsync("k", "")).Revision) : Task.CompletedTask);
                 }
                 else

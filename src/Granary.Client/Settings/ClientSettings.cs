@@ -1,6 +1,5 @@
 using System.Data.Common;
 using System.Globalization;
-using Granary.Client.Connections;
 using Microsoft.Extensions.Configuration;
 
 namespace Granary.Client;

@@ -1,6 +1,5 @@
 using System.Security.Authentication;
 using Granary.Client;
-using Granary.Client.Connections;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
