@@ -1,4 +1,4 @@
-using Granary.Replication.Raft;
+using Granary.Replication.Engines;
 using Granary.Storage.Replicas.Records;
 
 namespace Granary.Hosting.Erasure;
@@ -13,12 +13,12 @@ internal static partial class WitnessErasure
     private static readonly TimeSpan ShortPause = TimeSpan.FromMinutes(5);
 
     /// <summary>Runs until the token is canceled.</summary>
-    /// <param name="engine">The witness's engine.</param>
+    /// <param name="log">The witness's log.</param>
     /// <param name="interval">The time between two erasures; zero for the default.</param>
     /// <param name="time">The clock.</param>
     /// <param name="logger">Logs the first of consecutive failures.</param>
     /// <param name="stopping">A token that ends the loop.</param>
-    public static async Task Run(RaftEngine engine, TimeSpan interval, TimeProvider time, ILogger logger, CancellationToken stopping)
+    public static async Task Run(ILogErasure log, TimeSpan interval, TimeProvider time, ILogger logger, CancellationToken stopping)
     {
         interval = interval > TimeSpan.Zero ? interval : DefaultInterval;
         var shortPause = interval < ShortPause ? interval : ShortPause;
@@ -28,7 +28,7 @@ internal static partial class WitnessErasure
             await Task.Delay(pause, time, stopping);
             try
             {
-                await engine.LogErasure.Erase(ReplicaState.Initial, stopping);
+                await log.Erase(ReplicaState.Initial, stopping);
                 hasFailed = false;
             }
             catch (IOException exception)

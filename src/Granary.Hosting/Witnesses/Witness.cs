@@ -57,7 +57,7 @@ internal static partial class Witness
         LogReady(diagnostics.Logger, ProductVersion.Granary, engine.MemberId, engine.Location);
         new SystemdNotifier().Notify(ServiceState.Ready);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var erasing = WitnessErasure.Run(engine, options.AutoDefragInterval, options.Time, diagnostics.Logger, ended.Token);
+        var erasing = WitnessErasure.Run(engine.LogErasure, options.AutoDefragInterval, options.Time, diagnostics.Logger, ended.Token);
         await ((Task)engine.Failed).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await ended.CancelAsync();
         await erasing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
