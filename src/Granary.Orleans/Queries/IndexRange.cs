@@ -32,7 +32,7 @@ internal sealed record IndexRange(KeyRange Keys, string[] Parts)
     {
         var start = from is null ? null : PartsOf(index, from);
         var end = before is null ? null : PartsOf(index, before);
-        if (start is not null && end is not null && !start[..^1].SequenceEqual(end[..^1]))
+        if (start is not null && end is not null && !start.SkipLast(1).SequenceEqual(end.SkipLast(1)))
         {
             throw new ArgumentException("The limits of the range must be equal in all items but the last.");
         }
