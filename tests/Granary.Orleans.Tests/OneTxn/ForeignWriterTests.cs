@@ -91,7 +91,8 @@ public abstract class ForeignWriterTests(BothServers servers, Product product) :
         await cluster.Redeploy();
         await cluster.Edit("a", new Account { Email = "z" });
         await cluster.Edit("b", null);
-        await (isCompacted ? cluster.Store.CompactAsync((await cluster.Store.PutAsync("k", "")).Revision) : Task.CompletedTask);
+        var last = await cluster.Store.PutAsync("k", "", cancellationToken: Cancellation);
+        await (isCompacted ? cluster.Store.CompactAsync(last.Revision, cancellationToken: Cancellation) : Task.CompletedTask);
         var scans = 0;
 
         await cluster.Redeploy(silo =>

@@ -170,7 +170,8 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
         Assert.Equal(["a"], await _cluster.States().Find<Account>("age", 12).Keys());
         Assert.Equal(4, await _cluster.CountKeys($"{_cluster.IndexPrefix}Granary"));
         await _cluster.Stop(_cluster.Hosts[0]);
-        await foreach (var record in _cluster.Store.EnumerateAsync(KeyRange.Prefix($"{_cluster.IndexPrefix}Granary")))
+        var stored = await _cluster.Store.RangeAsync(KeyRange.Prefix($"{_cluster.IndexPrefix}Granary"), cancellationToken: Cancellation);
+        foreach (var record in stored.KeyValues)
         {
             var aged = $"{record.Value}".Replace($"At\":\"{DateTime.UtcNow.Year}", "At\":\"2020", StringComparison.Ordinal);
             await _cluster.Store.PutAsync(record.Key, aged, cancellationToken: Cancellation);
