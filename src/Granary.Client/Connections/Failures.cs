@@ -6,6 +6,8 @@ namespace Granary.Client.Connections;
 /// <summary>Recognizes and converts the errors of calls. <see cref="FailureRule"/> decides what follows from them.</summary>
 internal static class Failures
 {
+    private const long ProtocolError = 1;
+
     public const string NoLeader = "etcdserver: no leader";
     public const string LeaderChanged = "etcdserver: leader changed";
 
@@ -48,9 +50,11 @@ internal static class Failures
             }
         }
 
-        return HandshakeFailure(failure) is null
+        // A TLS port responds to plaintext in HTTP/1.
+        return HandshakeFailure(failure) is null && failure.GetBaseException() is not HttpProtocolException { ErrorCode: ProtocolError }
             ? text
-            : $"{text} If that persists, check the endpoint's scheme, and whether the server accepts the client's certificate.";
+            : $"{text} If that persists, check the endpoint's scheme, and whether the server accepts the client's certificate. " +
+                "A cluster with a secret needs it here too: Secret in the connection string, or Granary:Secret in an Orleans application.";
     }
 
     /// <summary>Throws if the caller has canceled. The inner exception says why the call had not succeeded by then.</summary>

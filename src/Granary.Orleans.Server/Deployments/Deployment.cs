@@ -58,6 +58,10 @@ internal sealed class Deployment : IDisposable
             HasEngineSetting = flags.ContainsKey("engine");
             Server = Configure(flags, environment);
         }
+        else
+        {
+            SettingsSection.RefuseMisspelledSecret(configuration);
+        }
 
         IsRehearsal = Rehearsal.IsRequested(configuration, Server);
     }

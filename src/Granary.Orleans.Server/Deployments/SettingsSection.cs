@@ -46,6 +46,20 @@ internal static partial class SettingsSection
         .Select(static setting => setting.Path)
         .Except([ApplicationSecret.Setting, ApplicationSecret.FileSetting], StringComparer.OrdinalIgnoreCase);
 
+    /// <summary>Refuses a misspelled secret, which an instance needs even if it ignores the rest of the section.</summary>
+    /// <exception cref="OrleansConfigurationException">There is such a setting.</exception>
+    public static void RefuseMisspelledSecret(IConfiguration configuration)
+    {
+        var keys = Keys(configuration).ToHashSet();
+        foreach (var setting in ServerSettingsIn(configuration).Where(setting => keys.Contains(setting.Path)))
+        {
+            if (Spelling.Closest(Bare(setting.Key), ByKey.Keys) is { } close && ByKey[close].Name is "secret" or "secret-file")
+            {
+                throw Unknown(setting);
+            }
+        }
+    }
+
     /// <summary>Returns the items of a setting that is an array, or a text with commas.</summary>
     public static string[] ListOf(IConfiguration configuration, string path)
     {

@@ -140,7 +140,7 @@ internal sealed partial class IndexMaintenance(
                 return;
             }
 
-            (isComplete, index.Changes.Failure) = (true, null);
+            (isComplete, index.WasBuilt, index.Changes.Failure) = (true, true, null);
             if (cleanups.TryPass())
             {
                 await entries.Duplicates(index, cancellationToken);

@@ -89,7 +89,7 @@ internal sealed partial class IndexReader(
         while (true)
         {
             var listing = await ReadsOf(index).Run(Op.Range(range, options), range.Key, cancellationToken);
-            if (claimant is not null && !listing.Record.IsBuilt)
+            if (claimant is not null && !listing.Record.IsBuilt && !index.WasBuilt)
             {
                 return null;
             }
@@ -115,6 +115,7 @@ internal sealed partial class IndexReader(
         StateIndex index, Listing listing, TimeSpan patience, Bytes? claimant, CancellationToken cancellationToken)
     {
         var (record, changes) = (listing.Record, index.Changes);
+        index.WasBuilt = index.WasBuilt || record.IsBuilt;
         if (IsCovered() && follower.Revision < listing.Entries.Revision && !await TryReach(listing, patience, cancellationToken))
         {
             return $"has not caught up with the changes of the states{(follower.Failure is { } failure ? $": {failure}" : ".")}";

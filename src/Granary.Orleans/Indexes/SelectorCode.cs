@@ -4,6 +4,7 @@ using System.Reflection;
 using System.Reflection.Emit;
 using System.Runtime.CompilerServices;
 using System.Text;
+using System.Text.RegularExpressions;
 
 namespace Granary.Orleans.Indexes;
 
@@ -25,7 +26,7 @@ internal sealed class SelectorCode
     [
         "DateTime.get_Now", "DateTime.get_UtcNow", "DateTime.get_Today", "DateTime.ToLocalTime", "DateTimeOffset.get_Now",
         "DateTimeOffset.get_UtcNow", "DateTimeOffset.ToLocalTime", "DateTimeOffset.get_LocalDateTime", "TimeZoneInfo.get_Local",
-        "TimeProvider.GetUtcNow", "TimeProvider.GetLocalNow", "Guid.NewGuid", "String.GetHashCode",
+        "TimeProvider.GetUtcNow", "TimeProvider.GetLocalNow", "Guid.NewGuid", "String.GetHashCode", "Object.GetHashCode",
     ];
 
     private readonly List<MethodBase> _methods = [];
@@ -161,9 +162,14 @@ internal sealed class SelectorCode
         return $"#{NumberOf(_methods, method)} {(method.IsAbstract ? $"{method.DeclaringType} {method}" : "")}";
     }
 
-    // A captured variable counts with its value, if that is simple.
+    // A captured variable counts with its value, if that is simple. So does a regular expression, whose code is in overrides.
     private string NameOf(FieldInfo field)
     {
+        if (field.IsStatic && field.FieldType.IsAssignableTo(typeof(Regex)) && field.GetValue(null) is Regex regex)
+        {
+            return $"{regex.Options} {regex}";
+        }
+
         if (!IsGenerated(field.DeclaringType))
         {
             return $"{field.DeclaringType}.{field.Name}";

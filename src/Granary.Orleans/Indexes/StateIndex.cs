@@ -42,6 +42,9 @@ internal sealed class StateIndex
     /// <summary>The kind of each part of the values that this process has seen; empty before the first.</summary>
     public string Kinds => _kinds;
 
+    /// <summary>Whether this silo has seen the end of the first build. A rebuild after a drop then suspends no uniqueness.</summary>
+    public bool WasBuilt { get; set; }
+
     /// <summary>What this silo has seen of the writes that did not maintain the index.</summary>
     public ForeignChanges Changes { get; } = new(TimeProvider.System);
 

@@ -59,7 +59,8 @@ internal sealed record StateAddress(GranaryGrainStorage Storage, string StateNam
         }
         catch (Exception exception) when (exception is not OutOfMemoryException)
         {
-            throw new InvalidOperationException($"The state '{StateName}' of {Grain} cannot be read: {exception.Message}", exception);
+            var key = $"{Storage.Prefix}{Uri.EscapeDataString(StateName)}/{Grain}/state";
+            throw new InvalidOperationException($"The state of {Grain}, in the key {key}, cannot be read: {exception.Message}", exception);
         }
     }
 }

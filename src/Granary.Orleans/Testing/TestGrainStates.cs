@@ -63,6 +63,11 @@ public sealed class TestGrainStates : GrainStates
 
         public (IStateSource<TState> Source, KeyRange Range) List<TState>(Type grainClass, string keyPrefix, string? stateName)
         {
+            if (!grainClass.IsClass)
+            {
+                throw new ArgumentException($"Name a grain class, and not {grainClass.Name}.", nameof(grainClass));
+            }
+
             var listed = States.Where(one => one.Class == grainClass && one.State is TState && one.Name == (stateName ?? one.Name))
                 .Where(one => one.Grain.Key.ToString().StartsWith(keyPrefix, StringComparison.Ordinal));
             return (new Source<TState>(listed.Select(static one => ((Bytes)$"/{one.Grain.Key}/{one.Name}", one))), KeyRange.Prefix("/"));

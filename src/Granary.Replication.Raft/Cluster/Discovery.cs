@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Network;
 using Granary.Replication.Raft.Wire;
@@ -7,6 +8,8 @@ namespace Granary.Replication.Raft.Cluster;
 /// <summary>Asks processes for their cluster state, without being a member of their cluster.</summary>
 internal static class Discovery
 {
+    private const string OtherSecurity = "It is running, so compare its secret or its peer TLS settings with this member's";
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Returns one response for each member.</summary>
@@ -51,7 +54,11 @@ internal static class Discovery
         {
             cancellationToken.ThrowIfCancellationRequested();
             var failure = exception is OperationCanceledException ? "no response" : exception.GetBaseException().Message;
-            return new Response(name, url) { Failure = failure };
+            var isUnreachable = exception is OperationCanceledException
+                or SocketException { SocketErrorCode: SocketError.ConnectionRefused };
+            return isUnreachable || !await MemberProbe.IsRunning(url, deadline.Token)
+                ? new Response(name, url) { Failure = failure }
+                : new Response(name, url) { Failure = $"{failure.TrimEnd('.')}. {OtherSecurity}", IsRunning = true };
         }
     }
 
@@ -63,6 +70,9 @@ internal static class Discovery
         public ulong MemberId { get; init; }
 
         public string? Failure { get; init; }
+
+        /// <summary>Whether a member is known to run there despite the failure.</summary>
+        public bool IsRunning { get; init; }
 
         /// <summary>Whether it may have data. A founder that has never seen a leader has none, unless it was restored.</summary>
         public bool HasStore =>

@@ -82,11 +82,12 @@ internal static partial class ForcedRecovery
     {
         var voters = others.Where(static row => !row.IsLearner).Select(static row => (row.Name, (IReadOnlyList<string>)row.PeerUrls));
         var responses = await Discovery.Ask(options, voters, cancellationToken);
-        if (responses.FirstOrDefault(response => response.State?.Cluster.ClusterId == clusterId) is { } running)
+        if (responses.FirstOrDefault(response => response.IsRunning || response.State?.Cluster.ClusterId == clusterId) is { } running)
         {
             throw new EngineFailedException(
                 $"{Flag} would remove {running}, which is running and may have later writes. To rejoin the cluster, start without " +
-                "that setting. If the quorum is lost for good, stop all members, and use it only on the one with the newest data");
+                "that setting. If the quorum is lost for good, stop all members, and use it only on the one with the newest data" +
+                (running.Failure is { } failure ? $". The connection to that member has failed: {failure}" : ""));
         }
     }
 

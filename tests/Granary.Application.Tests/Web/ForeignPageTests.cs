@@ -75,7 +75,7 @@ public sealed class ForeignPageTests : WebTest
 
     private async Task<string> StartWithoutClientUrl(string setting)
     {
-        await Start("Granary:Engine=memory", "Granary:ListenClientUrls=", setting);
+        await Start("Granary:Engine=memory", "Granary:ListenClientUrls=", "environment=Development", setting);
         return Log.Messages.Single(static message => message.StartsWith(Serving, StringComparison.Ordinal))[Serving.Length..];
     }
 }

@@ -29,10 +29,11 @@ public sealed class SecretTests : WebTest
         Assert.DoesNotContain(Log.Messages, message => message.Contains("Granary:Secret") || message.Contains(_secret));
         foreach (var credentials in (string[])["", $";Secret={RandomNumberGenerator.GetHexString(64)}"])
         {
-            var options = new GranaryClientOptions { CallTimeout = TimeSpan.FromMilliseconds(500) };
+            var options = new GranaryClientOptions { CallTimeout = TimeSpan.FromSeconds(3) };
             options.UseConnectionString(StoreUrl + credentials);
             await using var stranger = new GranaryClient(options);
-            await Assert.ThrowsAsync<GranaryException>(() => stranger.GetAsync("a", Cancellation));
+            var refused = await Assert.ThrowsAsync<GranaryException>(() => stranger.GetAsync("a", Cancellation));
+            Assert.Contains("secret", refused.Message);
         }
 
         await client.StopAsync(Cancellation);
@@ -100,6 +101,7 @@ public sealed class SecretTests : WebTest
     [InlineData("Granary:Secret=hunter2", "Granary:Secret: the secret is too weak")]
     [InlineData("Granary:Secret=changeme-changeme-changeme-changeme-changeme", "openssl rand")]
     [InlineData("Granary:SecretFile=hunter2", "Granary:SecretFile: the file does not exist")]
+    [InlineData("Granary:SecretFiel=hunter2", "Did you mean Granary:SecretFile?")]
     public async Task One_that_cannot_be_used_fails_the_start_and_is_not_shown(string setting, string words)
     {
         foreach (var store in (string[])["Granary:Engine=memory", $"ConnectionStrings:granary={StoreUrl}"])

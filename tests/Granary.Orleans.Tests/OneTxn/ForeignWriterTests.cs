@@ -151,6 +151,14 @@ public abstract class ForeignWriterTests(BothServers servers, Product product) :
         Assert.Equal(["a", "b", "c"], await States.FindByPrefix<Account>("email", "").WithoutStates().Keys());
     }
 
+    [Fact]
+    public async Task A_value_stays_unique_after_all_keys_of_the_index_are_deleted()
+    {
+        await _cluster.Store.DeleteAsync(KeyRange.Prefix(_cluster.IndexPrefix), cancellationToken: Cancellation);
+
+        await Assert.ThrowsAsync<UniqueIndexException>(() => _cluster.Save("d", new Account { Email = "a" }));
+    }
+
     private Task<IndexStatus> Status() => States.GetIndexStatusAsync<Account>("email", Cancellation);
 
     private async Task<List<string>> AllKeys() =>

@@ -1,10 +1,11 @@
+using System.Text.RegularExpressions;
 using Granary.Orleans.Indexes;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests.OneTxn;
 
 /// <summary>What an index learns from its selector's code.</summary>
-public sealed class SelectorTests
+public sealed partial class SelectorTests
 {
     [Fact]
     public void Other_names_and_another_place_keep_the_fingerprint()
@@ -27,6 +28,7 @@ public sealed class SelectorTests
             Fingerprint(p => Trim(p.Email)), Fingerprint(p => TrimEnd(p.Email)), Fingerprint(p => First(p)), Fingerprint(p => Last(p)),
             Fingerprint(p => p.Tags.Where(tag => tag.Length > 1)), Fingerprint(p => p.Tags.Where(tag => tag.Length > 2)),
             Fingerprint(Times(2)), Fingerprint(Times(3)), Fingerprint(Wrapped(Times(2))), Fingerprint(Wrapped(Times(3))),
+            Fingerprint(p => Digits().Replace(p.Notes, "")), Fingerprint(p => Spaces().Replace(p.Notes, "")),
         ];
 
         Assert.Distinct(all);
@@ -77,6 +79,12 @@ public sealed class SelectorTests
     public void A_selector_that_reads_the_clock_is_refused() => Assert.Contains(
         "calls DateTime.UtcNow",
             Assert.Throws<OrleansConfigurationException>(() => Fingerprint(p => DateTime.UtcNow.Year - p.Age)).Message);
+
+    [GeneratedRegex(@"\d")]
+    private static partial Regex Digits();
+
+    [GeneratedRegex(@"\s")]
+    private static partial Regex Spaces();
 
     private static string Fingerprint(Func<Account, object?> selector) => StateIndex.Of("a", selector, false, false, 0, "").Fingerprint;
 }
