@@ -144,7 +144,7 @@ internal sealed class ClusterSecret
         return new X509EnhancedKeyUsageExtension(usages, critical: false);
     }
 
-    // Each process signs the CA anew. Its name and key are the same everywhere, and a chain needs no more.
+    // Each process signs the CA itself. Its name and key are the same everywhere, and a chain needs no more.
     private static X509Certificate2 AuthorityOf(string secret)
     {
         var scalar = Rfc2898DeriveBytes.Pbkdf2(secret, "granary cluster secret 1"u8, Iterations, HashAlgorithmName.SHA256, 32);

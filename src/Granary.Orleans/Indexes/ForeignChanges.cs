@@ -40,7 +40,7 @@ internal sealed class ForeignChanges(TimeProvider time)
     /// <summary>Whether a check has been requested since the last call.</summary>
     public bool TakeCheck() => Interlocked.Exchange(ref _needsCheck, false);
 
-    /// <summary>Forgets everything, because the follower starts anew after a revision.</summary>
+    /// <summary>Forgets everything, because the follower starts again after a revision.</summary>
     public void Restart(long revision)
     {
         lock (_gate)

@@ -8,7 +8,7 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
 
-/// <summary>Keeps each index of a silo exact, whoever writes the states.</summary>
+/// <summary>Keeps each index of a silo exact, with any writer of the states.</summary>
 /// <remarks>
 /// <list type="number">
 /// <item>The entries reflect every change up to the revision of the index's record.</item>

@@ -112,11 +112,11 @@ internal sealed partial class IndexReader(
     }
 
     private async ValueTask<string?> ObstacleOf(
-        StateIndex index, Listing listing, TimeSpan patience, Bytes? claimant, CancellationToken cancellationToken)
+        StateIndex index, Listing listing, TimeSpan waitTime, Bytes? claimant, CancellationToken cancellationToken)
     {
         var (record, changes) = (listing.Record, index.Changes);
         index.WasBuilt = index.WasBuilt || record.IsBuilt;
-        if (IsCovered() && follower.Revision < listing.Entries.Revision && !await TryReach(listing, patience, cancellationToken))
+        if (IsCovered() && follower.Revision < listing.Entries.Revision && !await TryReach(listing, waitTime, cancellationToken))
         {
             return $"has not caught up with the changes of the states{(follower.Failure is { } failure ? $": {failure}" : ".")}";
         }
@@ -136,10 +136,10 @@ internal sealed partial class IndexReader(
         bool IsCovered() => record.Revision >= changes.From && record.Fingerprint == index.Fingerprint;
     }
 
-    private async Task<bool> TryReach(Listing listing, TimeSpan patience, CancellationToken cancellationToken)
+    private async Task<bool> TryReach(Listing listing, TimeSpan waitTime, CancellationToken cancellationToken)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(patience > PollInterval ? patience : PollInterval);
+        timeout.CancelAfter(waitTime > PollInterval ? waitTime : PollInterval);
         try
         {
             await follower.Reach(listing.Entries.Revision, listing.IsMarked, timeout.Token);
