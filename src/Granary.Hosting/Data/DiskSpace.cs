@@ -47,7 +47,7 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     /// <summary>The free space after the next flush, with the reserve.</summary>
     public long UnusedBytes => FreeBytes(directory) - UnflushedBytes;
 
-    public long UnneededBytes => SpareBytes + RetainedBytes + BorrowedBytes - TemporaryMarginBytes - RewriteReserveBytes;
+    public long UnneededBytes => UnneededWith(RetainedBytes + BorrowedBytes);
 
     /// <summary>Reserves space for a store, until it is removed.</summary>
     /// <param name="borrowedBytes">Returns the space that its garbage collection is using.</param>
@@ -63,8 +63,7 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     public long AllowanceOf(IRetainedLog log)
     {
         var (own, all) = (log.SizeBytes, RetainedBytes);
-        var unneeded = SpareBytes + all - TemporaryMarginBytes - RewriteReserveBytes;
-        return Math.Max(0, (unneeded / 2) - (all - own));
+        return Math.Max(0, (UnneededWith(all) / 2) - (all - own));
     }
 
     // A member that needs a snapshot applies nothing, so the transfer may use all but the log's reserve.
@@ -147,6 +146,8 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
     private long RewriteReserveBytes => Math.Min(StoredBytes, MaxRewriteReserveBytes(addedStores: 0));
 
     private long BorrowedBytes => Sum(static store => store.Value());
+
+    private long UnneededWith(long releasableBytes) => SpareBytes + releasableBytes - TemporaryMarginBytes - RewriteReserveBytes;
 
     private long Sum(Func<KeyValuePair<IStore, Func<long>>, long> measure)
     {
