@@ -82,6 +82,9 @@ public readonly struct Bytes(ReadOnlyMemory<byte> memory) : IEquatable<Bytes>, I
     /// <summary>Decodes the bytes as UTF-8. Invalid sequences are replaced by U+FFFD.</summary>
     public override string ToString() => Encoding.UTF8.GetString(Span);
 
+    /// <summary>Returns the first key that sorts after this one.</summary>
+    internal Bytes Successor() => (byte[])[.. Span, 0];
+
     /// <summary>Returns a copy with text appended.</summary>
     internal Bytes With(string text)
     {

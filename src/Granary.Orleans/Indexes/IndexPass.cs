@@ -32,7 +32,7 @@ internal sealed partial class IndexPass(
         Bytes next = default;
         foreach (var listed in page.KeyValues)
         {
-            next = After(listed.Key);
+            next = listed.Key.Successor();
             if (states.Parse(listed.Key) is not { } address)
             {
                 continue;
@@ -81,8 +81,6 @@ internal sealed partial class IndexPass(
     [LoggerMessage(2, LogLevel.Information, "The {Index} is built, from {Count} states.")]
     private static partial void LogBuilt(ILogger logger, StateIndex index, long count);
 
-    private static Bytes After(Bytes key) => (byte[])[.. key.Span, 0];
-
     private async Task Scan(CancellationToken cancellationToken)
     {
         var read = await client.RangeAsync(keys.Record(index), cancellationToken: cancellationToken);
@@ -128,7 +126,7 @@ internal sealed partial class IndexPass(
         }));
         await InWindows([.. outdated.OfType<IGrouping<Bytes, string>>()], async state =>
             (await entries.Repair(index, state.Key, [.. state], cancellationToken)).State);
-        return record with { NextKey = (page.HasMore ? After(page.KeyValues[^1].Key) : keys.States).ToArray() };
+        return record with { NextKey = (page.HasMore ? page.KeyValues[^1].Key.Successor() : keys.States).ToArray() };
     }
 
     private async Task<IndexRecord> ScanStates(IndexRecord record, CancellationToken cancellationToken)

@@ -65,7 +65,7 @@ internal sealed partial class StateCopyBack(
                 yield return new StoredState(key, Uri.UnescapeDataString(parts[0]), GrainId.Parse(parts[1]));
             }
 
-            rest = KeyRange.Between((byte[])[.. last.Key.Span, 0], rest.End);
+            rest = KeyRange.Between(last.Key.Successor(), rest.End);
         }
     }
 

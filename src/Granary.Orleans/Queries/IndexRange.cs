@@ -51,7 +51,7 @@ internal sealed record IndexRange(KeyRange Keys, string[] Parts)
         var last = excluded is null ? KeyRange.Prefix(lead).End : lead + excluded + IndexValues.Separator;
 
         // No range is empty, but this one has no entry, because each of those ends with the key of a state.
-        return new IndexRange(KeyRange.Between(first, first < last ? last : (byte[])[.. first.Span, 0]), parts);
+        return new IndexRange(KeyRange.Between(first, first < last ? last : first.Successor()), parts);
 
         static string? LimitOf(string[]? parts) => parts is null or [.., IndexValues.Null] ? null : parts[^1];
     }

@@ -120,7 +120,7 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
     {
         for (var hasMore = true; hasMore; limit = Math.Min(4 * limit, MaxKeysPerRead))
         {
-            var start = after is { } last && !_isDescending ? (byte[])[.. last.Span, 0] : _range.Key;
+            var start = after is { } last && !_isDescending ? last.Successor() : _range.Key;
             var end = after is { } first && _isDescending ? first : _range.End;
             if (start >= end)
             {

@@ -66,7 +66,7 @@ internal sealed partial class ProducerSweep(QueueServices services, ProducerRegi
                 await Task.WhenAll(gone.Select(one => registry.Remove(one.Stream, one.Producer, cancellationToken)));
             }
 
-            rest = KeyRange.Between((byte[])[.. last.Key.Span, 0], rest.End);
+            rest = KeyRange.Between(last.Key.Successor(), rest.End);
             await Task.Delay(PageInterval, cancellationToken);
         }
     }
