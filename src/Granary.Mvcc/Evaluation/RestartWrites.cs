@@ -28,7 +28,9 @@ public static class RestartWrites
     {
         ["orleans", _, "membership", ..] => MembershipBytes,
         ["orleans", _, "queues", _, "dead", ..] => DeadLetterBytes,
+        ["orleans", _, "queues", _, var folder, ..] when folder.EndsWith(".acks", StringComparison.Ordinal) => DeadLetterBytes,
         ["orleans", _, "queues", _, not "count", ..] => 0,
+        ["orleans", _, "due", ..] => 0,
         ["orleans", _, "storage", not "PubSubStore", _, ..] => 0,
         ["orleans", _, "reminders", ..] => 0,
         ["orleans", _, "indexes", _, _, _, "entries", ..] => 0,

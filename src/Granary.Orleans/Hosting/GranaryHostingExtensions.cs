@@ -132,7 +132,7 @@ public static class GranaryHostingExtensions
         return builder;
     }
 
-    /// <summary>Adds a provider of <see cref="GranaryQueueStreams"/>. Its subscriptions need a durable <c>PubSubStore</c>.</summary>
+    /// <summary>Adds a provider of <see cref="GranaryQueueStreams"/>.</summary>
     public static ISiloBuilder AddGranaryQueueStreams(this ISiloBuilder builder, string name, Action<GranaryQueueOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Granary.Orleans;
+using Granary.Orleans.Expiry;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Queries;
 using Granary.Orleans.Storage;
@@ -31,13 +32,33 @@ public static class GranaryIndexExtensions
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         ArgumentNullException.ThrowIfNull(selector);
         ArgumentNullException.ThrowIfNull(selectorText);
-        var services = silo.Services;
+        Add(silo.Services, StateIndex.Of(name, selector, unique, ignoreCase, version, selectorText));
+        return silo;
+    }
+
+    /// <summary>Clears each state of a type, and of its subtypes, when its time has come by the silo's <see cref="TimeProvider"/>.</summary>
+    /// <remarks>The time is that of the stored state. It is also the index <c>expiry</c>, so it covers the states of any writer.</remarks>
+    /// <param name="silo">The silo.</param>
+    /// <param name="expiresAt">Returns the time, which must depend only on the state. With null or the default value, the state stays.</param>
+    /// <exception cref="OrleansConfigurationException">The function reads the clock.</exception>
+    public static ISiloBuilder AddGranaryExpiry<TState>(this ISiloBuilder silo, Func<TState, DateTimeOffset?> expiresAt)
+    {
+        ArgumentNullException.ThrowIfNull(silo);
+        ArgumentNullException.ThrowIfNull(expiresAt);
+        var index = StateExpiry.IndexOf(expiresAt);
+        Add(silo.Services, index);
+        ExpiryExtension.AddTo(silo.Services, new StateExpiry(index));
+        return silo;
+    }
+
+    private static void Add(IServiceCollection services, StateIndex added)
+    {
         var declared = services.Where(static service => service.ServiceType == typeof(StateIndex))
             .Select(static service => (StateIndex)service.ImplementationInstance!)
             .ToList();
-        if (declared.Exists(index => index.StateType == typeof(TState) && index.Name == name))
+        if (declared.Exists(index => index.StateType == added.StateType && index.Name == added.Name))
         {
-            throw new ArgumentException($"{typeof(TState).Name} has an index '{name}' already.", nameof(name));
+            throw new ArgumentException($"{added.StateType.Name} has an index '{added.Name}' already.");
         }
 
         if (declared.Count == 0)
@@ -48,10 +69,9 @@ public static class GranaryIndexExtensions
             services.AddHealthChecks().AddCheck<IndexHealthCheck>(IndexHealthCheck.Name);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => provider.GetService<StoredStates>() is not null
                 ? provider.GetRequiredService<IndexMaintenance>()
-                : throw new OrleansConfigurationException("AddGranaryIndex needs Granary's grain storage. Call UseGranary()."));
+                : throw new OrleansConfigurationException("An index or expiry needs Granary's grain storage. Call UseGranary()."));
         }
 
-        services.AddSingleton(StateIndex.Of(name, selector, unique, ignoreCase, version, selectorText));
-        return silo;
+        services.AddSingleton(added);
     }
 }

@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
+using Granary.Orleans.Due;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
@@ -169,7 +170,7 @@ internal static class IndexValues
         }
     }
 
-    private static string Date(DateTime time) => time.ToString("'d'yyyy-MM-dd'T'HH:mm:ss.fffffff", CultureInfo.InvariantCulture);
+    private static string Date(DateTime time) => TimeText.Of(time);
 
     // All numeric types share one order: by sign, then by decimal exponent, and then by digits. Those of a negative number are inverted.
     private static string Number(IConvertible number)

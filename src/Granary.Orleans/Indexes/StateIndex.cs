@@ -49,12 +49,14 @@ internal sealed class StateIndex
     public ForeignChanges Changes { get; } = new(TimeProvider.System);
 
     /// <exception cref="OrleansConfigurationException">No index takes the selector's results.</exception>
-    public static StateIndex Of<T>(string name, Func<T, object?> select, bool isUnique, bool ignoreCase, int version, string selectorText)
+    public static StateIndex Of<T, TValue>(
+        string name, Func<T, TValue> select, bool isUnique, bool ignoreCase, int version, string selectorText,
+        Func<TValue, object?>? convert = null)
     {
         var code = new SelectorCode(select);
         var text = string.Concat(selectorText.Where(static one => !char.IsWhiteSpace(one)));
         var meaning = string.IsNullOrWhiteSpace(code.Description) ? text : code.Description;
-        var index = new StateIndex(state => select((T)state))
+        var index = new StateIndex(state => convert is null ? select((T)state) : convert(select((T)state)))
         {
             StateType = typeof(T),
             Name = name,

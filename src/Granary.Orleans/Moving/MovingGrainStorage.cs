@@ -42,7 +42,7 @@ internal sealed class MovingGrainStorage(
         grainState.State = read.State;
         grainState.ETag = read.ETag;
         grainState.RecordExists = read.RecordExists;
-        storages.Own.ReportRead(grainState);
+        await storages.Own.ReportRead(stateName, grainId, grainState);
         if (!read.RecordExists)
         {
             _misses.AddOrUpdate(grainState, keys.Tombstone(storages.Name, stateName, grainId));
@@ -90,7 +90,7 @@ internal sealed class MovingGrainStorage(
         string stateName, GrainId grainId, CancellationToken cancellationToken)
     {
         var state = new GrainState<T>();
-        await storages.Own.ReadStateAsync(stateName, grainId, state, cancellationToken);
+        await storages.Own.ReadStored(stateName, grainId, state, cancellationToken);
         if (state.RecordExists)
         {
             return (state, false);
@@ -120,7 +120,7 @@ internal sealed class MovingGrainStorage(
         }
 
         // A tombstone may be newer than the first read, and its clear may have failed.
-        await storages.Own.ReadStateAsync(stateName, grainId, state, cancellationToken);
+        await storages.Own.ReadStored(stateName, grainId, state, cancellationToken);
         return (state, false);
     }
 

@@ -80,7 +80,7 @@ internal sealed partial class StateCopyBack(
         var text = new GrainState<JToken>();
         try
         {
-            await storages.Own.ReadStateAsync(state.Name, state.Grain, text, cancellationToken);
+            await storages.Own.ReadStored(state.Name, state.Grain, text, cancellationToken);
         }
         catch (Exception failure) when (failure is not (GranaryException or OperationCanceledException))
         {
@@ -112,7 +112,7 @@ internal sealed partial class StateCopyBack(
     private async Task<bool> CopyAs<T>(StoredState state, CancellationToken cancellationToken)
     {
         var own = new GrainState<T>();
-        await storages.Own.ReadStateAsync(state.Name, state.Grain, own, cancellationToken);
+        await storages.Own.ReadStored(state.Name, state.Grain, own, cancellationToken);
         var old = await ReadOld<T>(state, cancellationToken);
         if (own.RecordExists == old.RecordExists && (!own.RecordExists || AreEqual(own, old)))
         {

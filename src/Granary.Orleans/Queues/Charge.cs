@@ -11,6 +11,9 @@ namespace Granary.Orleans.Queues;
 /// <param name="ValueBytes">The size of the value.</param>
 internal readonly record struct Charge(uint Namespace, uint Stream, long ValueBytes)
 {
+    /// <summary>What the reading silo keeps for a stream that has items.</summary>
+    public const int BytesPerStream = 768;
+
     // For the key, and what the store and the reading silo keep about it.
     private const int OverheadBytes = 256;
     private const int HashLength = 8;

@@ -5,6 +5,7 @@ using Orleans.Serialization;
 namespace Granary.Orleans;
 
 /// <summary>The items of one <c>OnNextAsync</c> or <c>OnNextBatchAsync</c>, which one subscriber has kept failing to handle.</summary>
+/// <remarks>The letter of an <see cref="IQueueHandler{TItem}"/> has only the item that has failed.</remarks>
 public sealed class DeadLetter
 {
     private readonly StoredEntry _stored;
@@ -37,5 +38,9 @@ public sealed class DeadLetter
 
     /// <summary>Deserializes the items.</summary>
     /// <exception cref="InvalidCastException">An item has another type. All have the type <see cref="object"/>.</exception>
-    public IReadOnlyList<T> GetItems<T>() => [.. _serializer.Deserialize<object[]>(_stored.Messages[0].Items)!.Cast<T>()];
+    public IReadOnlyList<T> GetItems<T>()
+    {
+        var message = _stored.Messages[0];
+        return [.. _serializer.Deserialize<object[]>(message.Items)![message.OnlyItem.GetValueOrDefault()..message.End].Cast<T>()];
+    }
 }

@@ -18,8 +18,8 @@ public sealed class GranaryQueueOptions
     public TimeSpan RetryTime { get; set; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
-    /// The grain classes with implicit subscriptions that only some silos have, by their names with or without the namespace. While any
-    /// is missing from the cluster, all items wait. Without this, Orleans would find no subscriber, and the items would be deleted.
+    /// Grain classes whose items must wait even before their first start, by their names with or without the namespace. Until a silo has
+    /// had each, no item is deleted, because their streams are unknown. Later, <see cref="QueueSubscribers"/> has them.
     /// </summary>
     public ICollection<string> RequiredSubscribers { get; } = [];
 
@@ -28,4 +28,7 @@ public sealed class GranaryQueueOptions
     /// such a delivery fails, and the item becomes a dead letter.
     /// </summary>
     public bool DropItemsIfNotResumed { get; set; }
+
+    /// <summary>The agent and the grain of a stream keep about 6 KB for it. All streams get a tenth of the memory.</summary>
+    internal long MaxIdleStreams { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 10 / 6000;
 }

@@ -1,10 +1,15 @@
+using Granary.Orleans.Due;
 using Granary.Orleans.Internals;
 using Granary.Orleans.Queues;
 using Granary.Orleans.Queues.Agent;
+using Granary.Orleans.Queues.Handlers;
+using Granary.Orleans.Queues.Outbox;
+using Granary.Orleans.Queues.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans;
 using Orleans.Hosting;
+using Orleans.Runtime;
 using Orleans.Streams;
 
 namespace Granary.Orleans;
@@ -35,6 +40,8 @@ public static class GranaryQueueStreams
             builder.AddPersistentStreams(name, AdapterOf, static streams => streams.ConfigurePullingAgent(AgentOptions.Configure));
             AddFirst<IOutgoingGrainCallFilter, AgentCallFilter>(builder.Services);
             OutboxExtension.AddTo(builder.Services);
+            AddSubscribers(builder.Services);
+            DueReaders.Add(builder.Services, host => host.GetRequiredKeyedService<QueueServices>(name).Scheduled);
         }
     }
 
@@ -44,6 +51,16 @@ public static class GranaryQueueStreams
         {
             builder.AddPersistentStreams(name, AdapterOf, static _ => { });
         }
+    }
+
+    private static void AddSubscribers(IServiceCollection services)
+    {
+        SubscriptionStorage.AddTo(services);
+        services.TryAddSingleton<SubscriberRecords>();
+        services.TryAddSingleton(static host => new QueueSubscribers(host.GetRequiredService<SubscriberRecords>()));
+        services.TryAddEnumerable(ServiceDescriptor.Transient<IConfigurationValidator, HandlerCheck>());
+        services.TryAddKeyedTransient<IGrainExtension>(typeof(IHandlerExtension), static (activation, _) =>
+            new HandlerExtension(activation.GetRequiredService<IGrainContextAccessor>().GrainContext));
     }
 
     private static IQueueAdapterFactory AdapterOf(IServiceProvider services, string name) =>
@@ -66,6 +83,7 @@ public static class GranaryQueueStreams
         AddFirst<IIncomingGrainCallFilter, SubscriberCallFilter>(services);
         services.TryAddSingleton<StoreFaultLog>();
         services.TryAddSingleton<QueueMetrics>();
+        services.TryAddSingleton(static host => new GranaryScheduler(host));
         services.AddKeyedSingleton<QueueServices>(name);
         services.AddKeyedSingleton(name, static (provider, key) => new DeadLetters(provider.GetRequiredKeyedService<QueueServices>(key)));
         if (name == ProviderName)

@@ -10,7 +10,7 @@ namespace Granary.Orleans.Queues;
 /// <summary>Deletes a queue's delivered entries and stores its checkpoints, and retries until the queue changes its silo.</summary>
 /// <remarks>A stream's changes are made in order, so the entries that remain after a crash are always its last ones.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "Finish cancels the source, which ends its timer.")]
-internal sealed partial class QueueCleanup(QueueServices services, int queue, Func<bool> knowsAllSubscribers)
+internal sealed partial class QueueCleanup(QueueServices services, int queue)
 {
     // A busy stream's deletions share a txn. A crash delivers the entries of this time again.
     private static readonly TimeSpan CollectionTime = TimeSpan.FromMilliseconds(100);
@@ -23,14 +23,12 @@ internal sealed partial class QueueCleanup(QueueServices services, int queue, Fu
 
     public void Delete(StreamId stream, Bytes entry) => Enqueue(stream, new Change(entry, Value: null));
 
-    /// <summary>Makes a redelivered message a dead letter again, because its subscription has not taken it.</summary>
-    public void ReturnDeadLetter(QueuedMessage message, Guid subscription)
+    /// <summary>Makes a dead letter of a message that reaches no subscription, or not the one to which it was redelivered.</summary>
+    public void SetAside(QueuedMessage message, string reason)
     {
-        var letter = new DeadLetterWrite(services, message, subscription, "The subscription no longer exists.");
-        if (Enqueue(message.Stream, new Change(letter.Key, letter.Serialize())))
-        {
-            letter.Report();
-        }
+        var letter = new DeadLetterWrite(services, message, message.Addressee.GetValueOrDefault(), reason);
+        Enqueue(message.Stream, new Change(letter.Key, letter.Serialize()));
+        letter.Report();
     }
 
     public void Save(StoredCheckpoint checkpoint)
@@ -54,14 +52,8 @@ internal sealed partial class QueueCleanup(QueueServices services, int queue, Fu
     [LoggerMessage(3, LogLevel.Warning, "Cannot record the deliveries of {Stream}; retrying: {Reason}")]
     private static partial void LogFailed(ILogger logger, StreamId stream, string reason);
 
-    // Returns false if the entries must stay in their queue.
-    private bool Enqueue(StreamId stream, Change change)
+    private void Enqueue(StreamId stream, Change change)
     {
-        if (!knowsAllSubscribers())
-        {
-            return false;
-        }
-
         lock (_gate)
         {
             if (!_streams.TryGetValue(stream, out var changes))
@@ -70,7 +62,6 @@ internal sealed partial class QueueCleanup(QueueServices services, int queue, Fu
             }
 
             changes.Waiting.Enqueue(change);
-            return true;
         }
     }
 

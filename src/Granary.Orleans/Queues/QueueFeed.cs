@@ -1,5 +1,7 @@
 using System.Threading.Channels;
 using Granary.Client;
+using Granary.Orleans.Queues.Handlers;
+using Granary.Orleans.Queues.Subscribers;
 using Microsoft.Extensions.Logging;
 using Orleans.Providers.Streams.Common;
 
@@ -7,7 +9,7 @@ namespace Granary.Orleans.Queues;
 
 /// <summary>Reads the entries of one queue in the order of their revisions: first the stored ones, and then each new one.</summary>
 /// <remarks>It follows the checkpoints too, because the queue's previous silo writes its last ones after this one has begun.</remarks>
-internal sealed partial class QueueFeed(QueueServices services, int queue)
+internal sealed partial class QueueFeed(QueueServices services, int queue, SubscriberRecords subscribers)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
@@ -32,6 +34,7 @@ internal sealed partial class QueueFeed(QueueServices services, int queue)
                 var options = new WatchOptions { StartRevision = _revision + 1, ExcludeDeletions = true };
                 await foreach (var update in services.Client.WatchAsync(_keys, options, cancellationToken))
                 {
+                    await subscribers.ReadThrough(update.Revision).WaitAsync(cancellationToken);
                     Add(update.Events.Select(static change => change.KeyValue), update.Revision);
                 }
             }
@@ -58,6 +61,7 @@ internal sealed partial class QueueFeed(QueueServices services, int queue)
     private async Task List(CancellationToken cancellationToken)
     {
         var listed = await services.Client.RangeAsync(_keys, cancellationToken: cancellationToken);
+        await subscribers.Refresh().WaitAsync(cancellationToken);
         var isRestored = listed.Revision < _revision;
         var unread = listed.KeyValues.Where(entry => isRestored || entry.ModRevision > _revision);
         Add(unread.OrderBy(static entry => entry.CreateRevision), listed.Revision);
@@ -74,7 +78,7 @@ internal sealed partial class QueueFeed(QueueServices services, int queue)
             }
             else if (TryDecode<StoredCheckpoint>(stored) is { Positions: not null } checkpoint)
             {
-                update.Checkpoints.Add(checkpoint);
+                update.Checkpoints.Add((checkpoint, Acknowledgement.Parse(stored.Key)));
             }
         }
 
@@ -120,4 +124,6 @@ internal sealed partial class QueueFeed(QueueServices services, int queue)
 }
 
 /// <summary>The messages up to a revision that the earlier updates did not have.</summary>
-internal sealed record FeedUpdate(List<QueuedMessage> Messages, List<StoredCheckpoint> Checkpoints, long Revision);
+/// <remarks>The value of an acknowledgement is a checkpoint too.</remarks>
+internal sealed record FeedUpdate(
+    List<QueuedMessage> Messages, List<(StoredCheckpoint Value, Acknowledgement? Acknowledgement)> Checkpoints, long Revision);

@@ -40,6 +40,10 @@ internal sealed class QueueKeys(string serviceId, string provider)
         return DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(milliseconds, DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()));
     }
 
+    /// <summary>Stands for a stream in a key.</summary>
+    public static string NameOf(StreamId stream) =>
+        $"{Convert.ToHexStringLower(SHA256.HashData(stream.FullKey.Span), 0, GuidLength / 2)}-{stream.Namespace.Length}";
+
     public KeyRange EntriesOf(int queue) => KeyRange.Prefix($"{_prefix}{queue}/");
 
     /// <summary>Returns null for a key that is in no queue.</summary>
@@ -55,16 +59,17 @@ internal sealed class QueueKeys(string serviceId, string provider)
     /// <remarks>The period is the character before the slash, and the zero is the one after it.</remarks>
     public KeyRange AllOf(int queue) => KeyRange.Between($"{_prefix}{queue}.", $"{_prefix}{queue}0");
 
-    public Bytes Checkpoint(int queue, StreamId stream)
-    {
-        var hash = Convert.ToHexStringLower(SHA256.HashData(stream.FullKey.Span), 0, GuidLength / 2);
-        return $"{_prefix}{queue}.checkpoints/{hash}-{stream.Namespace.Length}";
-    }
+    public Bytes Checkpoint(int queue, StreamId stream) => $"{_prefix}{queue}.checkpoints/{NameOf(stream)}";
+
+    /// <summary>The prefix of a subscription's <see cref="Handlers.Acknowledgement"/>s.</summary>
+    public string Acknowledgements(int queue, StreamId stream, Guid subscription) =>
+        $"{_prefix}{queue}.acks/{NameOf(stream)}/{subscription:N}/";
 
     /// <summary>The key is the same if the delivery fails again on another silo, and sorts by the order of publication.</summary>
     public string DeadLetter(QueuedMessage message, Guid subscription, Charge charge)
     {
         var entry = message.EntryKey.ToString()[_prefix.Length..].Split('-')[0].Replace('/', '-');
-        return $"{DeadLetters}{message.Token.SequenceNumber:x16}-{entry}-{message.Token.EventIndex:x8}-{subscription:N}-{charge.KeySuffix}";
+        var index = message.Token.EventIndex + message.Stored.OnlyItem.GetValueOrDefault();
+        return $"{DeadLetters}{message.Token.SequenceNumber:x16}-{entry}-{index:x8}-{subscription:N}-{charge.KeySuffix}";
     }
 }

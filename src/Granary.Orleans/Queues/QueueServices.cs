@@ -1,12 +1,14 @@
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Queues.Limits;
+using Granary.Orleans.Queues.Scheduling;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
 using Orleans.Serialization;
+using Orleans.Streams;
 
 namespace Granary.Orleans.Queues;
 
@@ -39,6 +41,7 @@ internal sealed class QueueServices
         Logger = loggers.CreateLogger("Granary.Orleans.Queues.QueueAdapter");
         Limits = new QueueLimits(this);
         Probe = new StoreProbe(client, Keys.QueueCount);
+        Scheduled = new ScheduledItems(this, cluster.Value.ServiceId);
     }
 
     public string Name { get; }
@@ -59,6 +62,8 @@ internal sealed class QueueServices
 
     public StoreProbe Probe { get; }
 
+    public ScheduledItems Scheduled { get; }
+
     /// <summary>It is set when the provider starts.</summary>
     public QueueLayout Layout
     {
@@ -69,6 +74,11 @@ internal sealed class QueueServices
             _layout = value;
         }
     }
+
+    /// <exception cref="ArgumentException">The stream is not a queue stream.</exception>
+    public static QueueServices Of(IAsyncStream stream, IServiceProvider services) =>
+        services.GetKeyedService<QueueServices>(stream.ProviderName) ?? throw new ArgumentException(
+            $"The provider '{stream.ProviderName}' is not one of Granary's queue streams, so no txn can publish to it.", nameof(stream));
 
     public QueueWriter WriterOf(StreamId stream)
     {

@@ -18,14 +18,14 @@ internal static class QueueSpans
     public static Activity? StartSend(string provider, StreamId stream, int count) =>
         Start("send", ActivityKind.Producer, provider, stream, count, parent: default, links: null);
 
-    /// <summary>Records the current span in a message.</summary>
+    /// <summary>Records the current span in a message, with its baggage.</summary>
     public static StoredMessage WithTrace(StoredMessage message) => Activity.Current is { IdFormat: ActivityIdFormat.W3C } span
-        ? message with { TraceParent = span.Id, TraceState = span.TraceStateString }
+        ? message with { TraceParent = span.Id, TraceState = span.TraceStateString, Baggage = BaggageOf(span) }
         : message;
 
     public static Activity? StartProcess(string provider, StreamId stream, StoredMessage message, Guid subscription)
     {
-        if (!HasListeners)
+        if (!HasListeners && message.Baggage is null)
         {
             return null;
         }
@@ -35,6 +35,15 @@ internal static class QueueSpans
         Activity.Current = null;
         var span = Start("process", ActivityKind.Consumer, provider, stream, message.Count, parent, isTraced ? [new(producer)] : null);
         span?.SetTag("messaging.destination.subscription.name", subscription.ToString());
+        if (message.Baggage is { } baggage)
+        {
+            // Baggage needs an activity, also where none is sampled.
+            span ??= new Activity("process").SetParentId(message.TraceParent!).Start();
+            for (var i = baggage.Length - 2; i >= 0; i -= 2)
+            {
+                span.AddBaggage(baggage[i]!, baggage[i + 1]);
+            }
+        }
 
         // Orleans' own filter continues the trace that the request context names.
         DistributedContextPropagator.Current.Inject(span, carrier: null, static (_, field, value) => RequestContext.Set(field, value));
@@ -43,6 +52,9 @@ internal static class QueueSpans
 
     public static void Fail(Activity? span, Exception exception) =>
         span?.SetStatus(ActivityStatusCode.Error, exception.Message).SetTag("error.type", exception.GetType().FullName);
+
+    private static string?[]? BaggageOf(Activity span) =>
+        span.Baggage.Any() ? [.. span.Baggage.SelectMany(static item => (string?[])[item.Key, item.Value])] : null;
 
     // A stream's key may be personal data, and has too many values for a span's name.
     private static Activity? Start(

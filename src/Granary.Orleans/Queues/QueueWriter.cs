@@ -16,7 +16,7 @@ internal sealed class QueueWriter(QueueServices services, int queue)
     public const int MaxMessageBytes = 1 << 20;
 
     // An entry is delivered again as a whole after a crash.
-    private const int MaxEntryBytes = 64 << 10;
+    public const int MaxEntryBytes = 64 << 10;
 
     private const int MaxFullStreams = 10_000;
 
@@ -51,6 +51,9 @@ internal sealed class QueueWriter(QueueServices services, int queue)
         await Task.WhenAny(earlier).WaitAsync(cancellationToken);
         return await Admit(stream, messages, Stopwatch.GetTimestamp());
     }
+
+    /// <summary>The same for scheduled items. They can wait where they are, so they have the limit of an outside producer.</summary>
+    public ValueTask<StoreWrite> PrepareDue(StreamId stream, StoredMessage[] messages) => Admit(stream, messages, addedAt: null);
 
     private async Task AddInSpan(StreamId stream, StoredMessage message)
     {
@@ -104,14 +107,14 @@ internal sealed class QueueWriter(QueueServices services, int queue)
     }
 
     // Returns the write of an entry, once the limits allow it.
-    private async ValueTask<StoreWrite> Admit(StreamId stream, StoredMessage[] messages, long addedAt)
+    private async ValueTask<StoreWrite> Admit(StreamId stream, StoredMessage[] messages, long? addedAt)
     {
         var value = services.Serializer.SerializeToArray(new StoredEntry(stream, messages));
         var charge = Charge.Of(stream, value.Length);
-        var depth = messages.Max(static message => message.Depth);
+        var depth = addedAt is null ? 0 : messages.Max(static message => message.Depth);
         while (await services.Limits.TryAdmit(queue, stream, charge, depth) is { } refusal)
         {
-            if (depth == 0 || !MayWait(stream, addedAt))
+            if (depth == 0 || !MayWait(stream, addedAt!.Value))
             {
                 services.Metrics.CountRejection(services.Name);
                 throw refusal;

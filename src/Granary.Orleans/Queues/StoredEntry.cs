@@ -16,6 +16,10 @@ internal sealed record StoredEntry([property: Id(0)] StreamId Stream, [property:
 
     [Id(4)]
     public string? Error { get; init; }
+
+    /// <summary>The time of an item that is not in its queue yet.</summary>
+    [Id(5)]
+    public DateTimeOffset? DueAt { get; init; }
 }
 
 /// <summary>The items of one call. They stay serialized until delivery, so the queue's silo needs none of their types.</summary>
@@ -37,7 +41,18 @@ internal sealed record StoredMessage([property: Id(0)] int Count, [property: Id(
     [Id(6)]
     public string? TraceState { get; init; }
 
-    public int Bytes => Items.Length + (Context?.Length ?? 0);
+    /// <summary>The baggage of the producer's span, as names that are each followed by their value.</summary>
+    [Id(7)]
+    public string?[]? Baggage { get; init; }
+
+    /// <summary>The item that a dead letter stands for, if the others have not failed.</summary>
+    [Id(8)]
+    public int? OnlyItem { get; init; }
+
+    /// <summary>The position after the last item to deliver.</summary>
+    public int End => OnlyItem + 1 ?? Count;
+
+    public int Bytes => Items.Length + (Context?.Length ?? 0) + (Baggage?.Sum(static text => text?.Length) ?? 0);
 }
 
 /// <summary>The subscribers that are ahead of the slowest one of their stream. It is a stored format.</summary>

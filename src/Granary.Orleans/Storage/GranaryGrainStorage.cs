@@ -40,6 +40,13 @@ internal sealed class GranaryGrainStorage(
 
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
+        await ReadStored(stateName, grainId, grainState, cancellationToken);
+        await ReportRead(stateName, grainId, grainState);
+    }
+
+    /// <summary>Reads a state as it is stored, even if it has expired. A read for a grain must be followed by <see cref="ReportRead"/>.</summary>
+    public async Task ReadStored<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    {
         if (await Read(KeysOf(stateName, grainId).State, cancellationToken) is { } stored)
         {
             grainState.State = Deserialize<T>(stored);
@@ -50,15 +57,18 @@ internal sealed class GranaryGrainStorage(
         {
             Reset(grainState);
         }
-
-        ReportRead(grainState);
     }
 
     public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         WriteStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
-    public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken) =>
-        Write(KeysOf(stateName, grainId), grainId, grainState, ChangeKind.Write, cancellationToken);
+    public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    {
+        var keys = KeysOf(stateName, grainId);
+        return IsDeferred(new StateChange<T>(this, keys.State, stateName, grainId, grainState, ChangeKind.Write))
+            ? Task.CompletedTask
+            : Write(keys, grainId, grainState, ChangeKind.Write, cancellationToken);
+    }
 
     /// <summary>Stores a moved state. It also throws <see cref="InconsistentStateException"/> if a guard does not hold.</summary>
     public Task WriteStateAsync<T>(
@@ -76,6 +86,13 @@ internal sealed class GranaryGrainStorage(
     {
         var keys = KeysOf(stateName, grainId);
         var change = new StateChange<T>(this, keys.State, keys.Name, grainId, grainState, ChangeKind.Clear);
+        if (IsDeferred(change))
+        {
+            grainState.State = activators.GetActivator<T>().Create();
+            grainState.RecordExists = false;
+            return;
+        }
+
         var further = Begin(change);
         if (grainState.ETag is null && further?.Exists(static one => one.MustHappenOnce) is true)
         {
@@ -133,13 +150,16 @@ internal sealed class GranaryGrainStorage(
     public ReadOnlyMemory<byte> Serialize<T>(T state) => options.GrainStorageSerializer.Serialize(state).ToMemory();
 
     /// <inheritdoc cref="IStateExtension.OnRead"/>
-    public void ReportRead(object grainState)
+    public async Task ReportRead<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
+        var read = new StateChange<T>(this, KeyOf(stateName, grainId), stateName, grainId, grainState, ChangeKind.Read);
         foreach (var extension in _extensions)
         {
-            extension.OnRead(grainState);
+            await extension.OnRead(read);
         }
     }
+
+    public string KeyOf(string stateName, GrainId grainId) => $"{Prefix}{Uri.EscapeDataString(stateName)}/{grainId}/state";
 
     private static async Task<StateKeys> Prepare(StateKeys keys, List<IFurtherOperations> further, CancellationToken cancellationToken)
     {
@@ -159,6 +179,19 @@ internal sealed class GranaryGrainStorage(
         grainState.State = activators.GetActivator<T>().Create();
         grainState.ETag = null;
         grainState.RecordExists = false;
+    }
+
+    private bool IsDeferred<T>(StateChange<T> change)
+    {
+        foreach (var extension in _extensions)
+        {
+            if (extension.Defers(change))
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     private List<IFurtherOperations>? Begin<T>(StateChange<T> change)
@@ -246,10 +279,7 @@ internal sealed class GranaryGrainStorage(
         return replaced.Revision;
     }
 
-    private StateKeys KeysOf(string stateName, GrainId grainId) => new($"{Prefix}{Uri.EscapeDataString(stateName)}/{grainId}/state")
-    {
-        Name = stateName,
-    };
+    private StateKeys KeysOf(string stateName, GrainId grainId) => new(KeyOf(stateName, grainId)) { Name = stateName };
 
     private readonly record struct StateKeys(Bytes State)
     {

@@ -15,15 +15,21 @@ internal static class GranaryStorageServices
         services.AddOptions<GranaryGrainStorageOptions>(name)
             .Configure(configure ?? (static _ => { }))
             .Validate(static one => one.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be greater than 0.");
-        DefaultStateSerializer.AddTo(services);
-        services.AddTransient<
-            IPostConfigureOptions<GranaryGrainStorageOptions>,
-            DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>();
+        AddOptions(services);
         services.TryAddSingleton<StoreFaultLog>();
         RecoveryWatch.AddTo(services);
         services.TryAddSingleton<DeclaredStates>();
         services.TryAddSingleton<StoredStates>();
         services.AddSingleton(new GranaryStorageName(name));
+    }
+
+    /// <summary>Gives the options of each name their default serializer.</summary>
+    public static void AddOptions(IServiceCollection services)
+    {
+        DefaultStateSerializer.AddTo(services);
+        services.TryAddEnumerable(ServiceDescriptor.Transient<
+            IPostConfigureOptions<GranaryGrainStorageOptions>,
+            DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>());
     }
 }
 

@@ -11,10 +11,11 @@ internal interface IStateExtension
     /// <summary>Captures what belongs to a change, in the same turn that serializes the state. Returns null if nothing does.</summary>
     IFurtherOperations? Begin<T>(StateChange<T> change);
 
-    /// <summary>Reports that a grain's state object has been replaced by the stored state.</summary>
-    void OnRead(object grainState)
-    {
-    }
+    /// <summary>Returns true if a later txn of the same call takes a write or a clear over, so that nothing is stored now.</summary>
+    bool Defers<T>(StateChange<T> change) => false;
+
+    /// <summary>Runs when a grain's state object has been replaced by the stored state, before the grain gets it.</summary>
+    Task OnRead<T>(StateChange<T> read) => Task.CompletedTask;
 }
 
 /// <summary>What one extension adds to one change of a state.</summary>
@@ -37,6 +38,7 @@ internal readonly record struct StateChange<T>(
 
 internal enum ChangeKind
 {
+    Read,
     Write,
     Clear,
 

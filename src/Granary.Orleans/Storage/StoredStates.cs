@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
+using Orleans.Storage;
 
 namespace Granary.Orleans.Storage;
 
@@ -20,7 +21,10 @@ internal sealed class StoredStates(
     public async ValueTask<bool> AreAllHere(CancellationToken cancellationToken) =>
         services.GetService<IMoveStatus>() is not { } move || await move.IsFinished(cancellationToken);
 
-    public bool IsInGranary(string storage) => services.GetServices<GranaryStorageName>().Contains(new GranaryStorageName(storage));
+    /// <summary>The application may wrap the provider, or replace it with one of Orleans' own by a later registration.</summary>
+    public bool IsInGranary(string storage) => services.GetServices<GranaryStorageName>().Contains(new GranaryStorageName(storage))
+        && services.GetKeyedService<IGrainStorage>(storage)?.GetType().Assembly.FullName?.StartsWith("Orleans.", StringComparison.Ordinal)
+            is not true;
 
     /// <summary>Returns the prefix of one state of all grains of a type.</summary>
     public string FolderOf(string storage, string stateName, GrainType type) =>
@@ -59,7 +63,7 @@ internal sealed record StateAddress(GranaryGrainStorage Storage, string StateNam
         }
         catch (Exception exception) when (exception is not OutOfMemoryException)
         {
-            var key = $"{Storage.Prefix}{Uri.EscapeDataString(StateName)}/{Grain}/state";
+            var key = Storage.KeyOf(StateName, Grain);
             throw new InvalidOperationException($"The state of {Grain}, in the key {key}, cannot be read: {exception.Message}", exception);
         }
     }

@@ -20,9 +20,11 @@ internal static class OrleansInternals
     public const string SiloConnectionType = "Orleans.Runtime.Messaging.SiloConnection, Orleans.Runtime";
     public const string PubSubGrainClass = "Orleans.Streams.PubSubRendezvousGrain";
     public const string PubSubRuntimeType = "Orleans.Streams.IStreamProviderRuntime, Orleans.Streaming";
+    public const string PubSubStorageType = "Orleans.Streams.PubSubGrainStateStorageFactory, Orleans.Streaming";
     public const string PubSubStateType = "Orleans.Streams.PubSubGrainState, Orleans.Streaming";
     public const string SubscriberInterface = "Orleans.Streams.IStreamConsumerExtension";
     public const string DeliveryTokenClass = "Orleans.Streams.DeliveryToken";
+    public const string RemoveSubscriberMethod = "RemoveSubscriber_Impl";
     public const string GrainDirectoryClass = "Orleans.Runtime.GrainDirectory.LocalGrainDirectory";
     public const string MembershipAgentName = "MembershipAgent";
     public const string HealthMonitorName = "ClusterHealthMonitor";
@@ -131,6 +133,9 @@ internal static class OrleansInternals
         Probe = static () => OrleansTypes.Has($"{DeliveryTokenClass}, Orleans.Streaming")
             && OrleansTypes.Has("Orleans.Streams.StreamHandshakeToken, Orleans.Streaming", "Orleans.Streams.StreamSequenceToken Token")
             && OrleansTypes.Has(
+                "Orleans.Streams.PersistentStreamPullingAgent, Orleans.Streaming",
+                $"Void {RemoveSubscriberMethod}(Orleans.Runtime.GuidId, Orleans.Runtime.QualifiedStreamId)")
+            && OrleansTypes.Has(
                 $"{SubscriberInterface}, Orleans.Streaming",
                 $"{HandshakeTask} GetSequenceToken(Orleans.Runtime.GuidId, System.Threading.CancellationToken)",
                 $"{HandshakeTask} DeliverBatch(Orleans.Runtime.GuidId, Orleans.Runtime.QualifiedStreamId, " +
@@ -159,6 +164,16 @@ internal static class OrleansInternals
                 "Orleans.Streams.PubSubPublisherState, Orleans.Streaming",
                 "Orleans.Runtime.QualifiedStreamId Stream",
                 "Orleans.Runtime.GrainId Producer"),
+    };
+
+    public static readonly OrleansInternal PubSubStorage = new()
+    {
+        Name = "the lookup of the storage for a stream's subscriptions",
+        Purpose = "keep the subscriptions to queue streams out of a PubSubStore in memory",
+        Without = "a restart could lose them",
+        IsRequired = true,
+        Probe = static () =>
+            OrleansTypes.Has(PubSubStorageType, "Void .ctor(System.IServiceProvider, Microsoft.Extensions.Logging.ILoggerFactory)"),
     };
 
     private const string HandshakeTask = "System.Threading.Tasks.Task`1[Orleans.Streams.StreamHandshakeToken]";

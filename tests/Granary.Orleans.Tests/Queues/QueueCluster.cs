@@ -25,6 +25,8 @@ internal sealed class QueueCluster(string address) : IAsyncDisposable
     private readonly ConcurrentDictionary<string, ConcurrentQueue<int>> _received = new();
     private int _attempts;
 
+    public string Id => _id;
+
     public RecordedLog Log { get; } = new();
 
     public GranaryClient Store { get; } = new(address);

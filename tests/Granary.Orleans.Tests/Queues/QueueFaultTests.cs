@@ -13,32 +13,6 @@ public sealed class QueueFaultTests(BothServers servers)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Items_wait_while_no_silo_has_the_class_of_a_required_subscriber()
-    {
-        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
-        cluster.Options += static queues => queues.RequiredSubscribers.Add(nameof(ImplicitReaderGrain));
-        await cluster.AddSilo(static silo => silo.Services
-            .PostConfigure<GrainTypeOptions>(static types => types.Classes.Remove(typeof(ImplicitReaderGrain)))
-            .AddKeyedSingleton<IStreamQueueBalancer, AllQueuesBalancer>(GranaryQueueStreams.ProviderName));
-
-        // The class has never been in the cluster, and then it has left. The queue stays on the silo without it.
-        foreach (var key in (string[])["first", "second"])
-        {
-            await cluster.Stream<int>(key).OnNextAsync(1);
-            await cluster.Await("the waiting item has an age", () => cluster.Gauge("granary.queue.oldest_item_age") > 0);
-            var worker = await cluster.AddSilo(static silo => silo.Services.Configure<StreamLifecycleOptions>(
-                GranaryQueueStreams.ProviderName, static agents => agents.StartupState = StreamLifecycleOptions.RunState.AgentsStopped));
-            await cluster.Stream<int>(key).OnNextAsync(2);
-
-            await cluster.AwaitEntries(0);
-            Assert.Equal([1, 2], cluster.ReceivedBy(key).Distinct());
-            await cluster.Stop(worker);
-        }
-
-        Assert.Contains(cluster.Log.Messages, static line => line.Contains("no silo has ImplicitReaderGrain", StringComparison.Ordinal));
-    }
-
-    [Fact]
     public async Task Undelivered_items_and_their_subscription_survive_a_stop_of_all_silos()
     {
         await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);

@@ -69,10 +69,11 @@ internal sealed class ForgetfulGrain(QueueCluster cluster) : Grain, IForgetfulGr
 }
 
 /// <summary>Saves each item with its token, and resumes with that. It compares no tokens itself.</summary>
-[ImplicitStreamSubscription(Namespace)]
+[ImplicitStreamSubscription(Namespace), ImplicitStreamSubscription(SecondNamespace)]
 internal sealed class SavingReaderGrain(QueueCluster cluster) : Grain<SavedItems>, ISavingReaderGrain, IStreamSubscriptionObserver
 {
     public const string Namespace = "saved-numbers";
+    public const string SecondNamespace = "other-saved-numbers";
 
     public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) => handleFactory.Create<int>().ResumeAsync(Save, State.Token);
 

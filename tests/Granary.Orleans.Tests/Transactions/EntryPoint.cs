@@ -4,7 +4,7 @@ using Xunit.MicrosoftTestingPlatform;
 
 namespace Granary.Orleans.Tests.Transactions;
 
-/// <summary>Runs the tests. With <c>silo</c>, <c>move</c> or <c>queues</c>, it is a silo that needs its own process.</summary>
+/// <summary>Runs the tests. With a command such as <c>silo</c>, it is a silo that needs its own process.</summary>
 internal static class EntryPoint
 {
     public static string Program => Path.Combine(AppContext.BaseDirectory, typeof(EntryPoint).Assembly.GetName().Name!);
@@ -14,6 +14,12 @@ internal static class EntryPoint
         if (args is ["move", .. var move])
         {
             return await Moving.KilledMove.Run(move);
+        }
+
+        if (args is ["ledger", var address, var id, var siloPort, var seed])
+        {
+            await OneTxn.HandlerLedgerTests.RunWorker(address, id, siloPort, seed);
+            return 0;
         }
 
         if (args is ["queues"])

@@ -21,12 +21,14 @@ internal sealed class AgentCallFilter : IOutgoingGrainCallFilter
 
         // The agent reads nothing until each subscriber of a new stream has responded to this. With an immediate response, it also opens
         // the cursor of a new subscription before SubscribeAsync returns. The first delivery asks the subscriber instead.
-        if (SubscriberCalls.AsksForPosition(context))
+        // A handler has no observer that could take the notice of a failure.
+        var isToSubscriber = SubscriberCalls.IsToSubscriber(context);
+        if (SubscriberCalls.AsksForPosition(context) || (isToSubscriber && receiver.Handlers.Knows(context.TargetId)))
         {
             context.Result = null;
             return Task.CompletedTask;
         }
 
-        return SubscriberCalls.IsToSubscriber(context) ? receiver.Sender.Invoke(context) : receiver.Registrations.Invoke(context);
+        return isToSubscriber ? receiver.Sender.Invoke(context) : receiver.Registrations.Invoke(context);
     }
 }

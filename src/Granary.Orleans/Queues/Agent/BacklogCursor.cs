@@ -31,6 +31,15 @@ internal sealed class BacklogCursor(StreamBacklog backlog, long start) : IQueueC
     /// <summary>Whether the previous message became a dead letter because the subscriber has no handler.</summary>
     public bool LacksHandler { get; set; }
 
+    /// <summary>Whether the subscriber is known to be an <see cref="IQueueHandler{TItem}"/>.</summary>
+    public bool IsOfHandler { get; set; }
+
+    /// <summary>How many items such a subscriber may take together. It falls after a failure.</summary>
+    public int MaxItems { get; set; } = HandlerSender.MaxItems;
+
+    /// <summary>The message in which its last batch has ended.</summary>
+    public (long Position, int HandledItems) PartlyHandled { get; set; }
+
     public void RecordCall(Guid subscription, GrainId subscriber)
     {
         Subscription = subscription;
@@ -72,6 +81,7 @@ internal sealed class BacklogCursor(StreamBacklog backlog, long start) : IQueueC
         }
 
         _current = backlog.MessageAt(Position) is { } next ? backlog.Cache.ForAgent(next, new Delivery(this, next)) : null;
+        _current?.Delivery!.SkipItems(PartlyHandled.Position == Position ? PartlyHandled.HandledItems : 0);
         return _current is not null;
     }
 

@@ -40,6 +40,13 @@ internal sealed class Delivery(BacklogCursor cursor, QueuedMessage message)
         if (handledItems > Message.Stored.HandledItems)
         {
             Message = Message with { Stored = Message.Stored with { HandledItems = handledItems } };
+
+            // A handler's letter has one item, so each has a retry time of its own.
+            if (cursor.IsOfHandler)
+            {
+                FailingTime = TimeSpan.Zero;
+                _lastCountedFailure = null;
+            }
         }
     }
 

@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using Granary.Platform;
+using Microsoft.Extensions.Logging;
 using Orleans;
 using Orleans.Providers.Streams.Common;
 using Orleans.Runtime;
@@ -12,14 +14,18 @@ namespace Granary.Orleans.Queues.Agent;
 /// </remarks>
 /// <param name="services">The provider's services.</param>
 /// <param name="failures">Decides what follows from a failed attempt.</param>
+/// <param name="handlers">Makes the calls to the subscribers that are handlers.</param>
 /// <param name="stopped">A token that abandons the calls in flight.</param>
-internal sealed class MessageSender(QueueServices services, FailurePolicy failures, CancellationToken stopped)
+internal sealed partial class MessageSender(
+    QueueServices services, FailurePolicy failures, HandlerSender handlers, CancellationToken stopped)
 {
     // The subscriber's token changes between two calls only if it is deactivated, or if the queue's other silo is still delivering.
     private const int MaxHandshakes = 8;
 
     private static readonly TimeSpan MaxFeedLag = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
+
+    private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
     /// <summary>One attempt. The agent retries after an exception, and the cursor repeats a delivery that is not done.</summary>
     public async Task Send(Delivery delivery, IOutgoingGrainCallContext call)
@@ -35,8 +41,7 @@ internal sealed class MessageSender(QueueServices services, FailurePolicy failur
         }
         catch (Exception exception) when (!stopped.IsCancellationRequested)
         {
-            await failures.Resolve(delivery, subscription, exception, stopped);
-            delivery.IsDone = true;
+            delivery.IsDone = await failures.Resolve(delivery, subscription, exception, stopped);
         }
 
         if (delivery.IsDone)
@@ -63,10 +68,22 @@ internal sealed class MessageSender(QueueServices services, FailurePolicy failur
         }
     }
 
+    [LoggerMessage(
+        13,
+        LogLevel.Error,
+        "{Subscriber} has resumed {Stream} with the token of another stream, so it can get items again after a crash. Save a token for " +
+        "each stream, or implement IQueueHandler.")]
+    private static partial void LogForeignToken(ILogger logger, GrainId subscriber, StreamId stream);
+
     // Returns false after a handshake. The call cannot be made twice, because a subscriber on this silo clears its arguments.
     private async Task<bool> TryDeliver(Delivery delivery, IOutgoingGrainCallContext call)
     {
         failures.ThrowIfClassIsStillMissing(delivery.Cursor);
+        if (handlers.IsHandler(delivery.Cursor))
+        {
+            return await handlers.TryDeliver(delivery);
+        }
+
         if (delivery.ContextFailure is { } unreadable)
         {
             throw new OrleansException($"The queue's silo cannot read the RequestContext of the item: {unreadable.Message}", unreadable);
@@ -80,7 +97,16 @@ internal sealed class MessageSender(QueueServices services, FailurePolicy failur
         }
 
         HandlerDepth.Enter(delivery.Message.Stored);
-        await Invoke(call);
+        try
+        {
+            await Invoke(call);
+        }
+        catch (Exception exception) when (SubscriberFailure.IsFromHandler(exception))
+        {
+            handlers.Learn(delivery.Cursor);
+            return await handlers.TryDeliver(delivery);
+        }
+
         if (call.Result is not { } handshake)
         {
             delivery.Cursor.LacksHandler = false;
@@ -108,15 +134,25 @@ internal sealed class MessageSender(QueueServices services, FailurePolicy failur
         }
 
         var backlog = delivery.Cursor.Backlog;
+        if (ItemTokens.IndexIn(backlog.Stream, token) is not { } index)
+        {
+            if (_warnings.TryPass())
+            {
+                LogForeignToken(services.Logger, delivery.Cursor.Subscriber, backlog.Stream);
+            }
+
+            return;
+        }
+
         await AwaitFeed(backlog.Cache, token.SequenceNumber);
-        if (backlog.PositionOf(token.SequenceNumber, token.EventIndex) is not { } position)
+        if (backlog.PositionOf(token.SequenceNumber, index) is not { } position)
         {
             return;
         }
 
         var last = backlog.MessageAt(position)!;
-        var handledItems = SubscriberCalls.IsOfMessage(handshake) ? last.Stored.Count : token.EventIndex - last.Token.EventIndex + 1;
-        backlog.Advance(subscription, handledItems == last.Stored.Count ? position + 1 : position);
+        var handledItems = SubscriberCalls.IsOfMessage(handshake) ? last.Stored.End : index - last.Token.EventIndex + 1;
+        backlog.Advance(subscription, handledItems >= last.Stored.End ? position + 1 : position);
         if (position == delivery.Position)
         {
             delivery.SkipItems(handledItems);

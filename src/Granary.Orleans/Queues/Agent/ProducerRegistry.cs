@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Reflection;
 using Granary.Orleans.Internals;
+using Granary.Orleans.Queues.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans;
@@ -18,23 +19,22 @@ internal sealed class ProducerRegistry
     public const string StateName = "PubSubRendezvousGrain";
 
     private readonly IStreamPubSub _pubSub;
-    private readonly IServiceProvider _host;
+    private readonly IGrainStorage _storage;
     private readonly Func<IGrainStorage, GrainId, Task<object?>> _read;
 
     private ProducerRegistry(IServiceProvider host, string provider)
     {
-        _host = host;
         var runtime = Type.GetType(OrleansInternals.PubSubRuntimeType)!;
         var type = host.GetRequiredService<IOptionsMonitor<StreamPubSubOptions>>().Get(provider).PubSubType;
         _pubSub = (IStreamPubSub)runtime.GetMethod("PubSub")!.Invoke(host.GetRequiredService(runtime), [type])!;
         _read = typeof(ProducerRegistry).GetMethod(nameof(Read), BindingFlags.Static | BindingFlags.NonPublic)!
             .MakeGenericMethod(Type.GetType(OrleansInternals.PubSubStateType)!)
             .CreateDelegate<Func<IGrainStorage, GrainId, Task<object?>>>();
-        StorageName = host.GetKeyedService<IGrainStorage>(provider) is null ? "PubSubStore" : provider;
+        (_storage, StorageName) = host.GetRequiredService<SubscriptionStorage>().Of(provider);
         GrainIdPrefix = $"pubsubrendezvous/{provider}/";
     }
 
-    /// <summary>Orleans prefers a grain storage with the provider's name.</summary>
+    /// <summary>The name of the grain storage in the keys of those states.</summary>
     public string StorageName { get; }
 
     /// <summary>How the IDs of the grains of the provider's streams begin.</summary>
@@ -51,7 +51,7 @@ internal sealed class ProducerRegistry
     /// <summary>Reads the state of a stream's grain without activating it.</summary>
     public async Task<List<(QualifiedStreamId Stream, GrainId Producer)>> ProducersOf(GrainId grain)
     {
-        if (await _read(_host.GetRequiredKeyedService<IGrainStorage>(StorageName), grain) is not { } state)
+        if (await _read(_storage, grain) is not { } state)
         {
             return [];
         }

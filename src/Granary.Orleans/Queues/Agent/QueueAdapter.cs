@@ -1,3 +1,4 @@
+using Granary.Orleans.Queues.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -16,7 +17,7 @@ namespace Granary.Orleans.Queues.Agent;
 /// </remarks>
 internal sealed class QueueAdapter(QueueServices services, IServiceProvider host) : IQueueAdapterFactory, IQueueAdapter, IQueueAdapterCache
 {
-    private readonly Lazy<RequiredSubscribers> _required = new(() => new RequiredSubscribers(services, host));
+    private readonly Lazy<AbsentSubscribers> _absent = new(() => new AbsentSubscribers(services, host));
 
     public string Name => services.Name;
 
@@ -38,7 +39,11 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
         services.Layout = await StartRetries.Run(Open, StartRetries.IsOutage, retryTime, services.Logger, cancellationToken);
         return this;
 
-        Task<QueueLayout> Open() => QueueLayout.Open(services, () => IsOnlySilo(cancellationToken), cancellationToken);
+        async Task<QueueLayout> Open()
+        {
+            await (host.GetService<SubscriberRecords>()?.Register(cancellationToken) ?? Task.CompletedTask);
+            return await QueueLayout.Open(services, () => IsOnlySilo(cancellationToken), cancellationToken);
+        }
     }
 
     public IQueueAdapterCache GetQueueAdapterCache() => this;
@@ -63,7 +68,7 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
     // Each time that an agent takes a queue, it asks for the cache first, and then for the receiver, both in its own turn.
     public IQueueCache CreateQueueCache(QueueId queueId)
     {
-        var receiver = new QueueReceiver(services, (int)queueId.GetNumericId(), _required.Value, CallingAgent, host);
+        var receiver = new QueueReceiver(services, (int)queueId.GetNumericId(), _absent.Value, CallingAgent, host);
         CallingAgent.SetComponent(receiver);
         return receiver.Cache;
     }

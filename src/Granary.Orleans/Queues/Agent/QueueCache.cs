@@ -12,7 +12,8 @@ namespace Granary.Orleans.Queues.Agent;
 /// It runs in the pulling agent's turns. Orleans' own caches drop what a subscriber has failed to take. The agent learns of messages only
 /// when a read returns one of their stream, which <i>wakes</i> the stream: the agent looks its subscribers up, and runs their cursors.
 /// </remarks>
-internal sealed partial class QueueCache(QueueServices services, QueueCleanup cleanup) : IQueueCache
+internal sealed partial class QueueCache(QueueServices services, QueueCleanup cleanup, AgentStreams known, AbsentSubscribers absent)
+    : IQueueCache
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
@@ -20,9 +21,8 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
     private readonly Dictionary<StreamId, StreamBacklog> _streams = [];
     private readonly HashSet<StreamBacklog> _toReview = [];
 
-    // The agent may not know the subscribers of these streams. Each has the number of its messages that the agent has not counted.
-    private readonly Dictionary<StreamBacklog, int> _toWake = [];
-    private readonly Queue<StreamBacklog> _wakeOrder = [];
+    // The agent may not know the subscribers of these streams.
+    private readonly WakeOrder _toWake = new(known);
     private readonly MessageThrottle _errors = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private long _checkedAt;
     private long _backlogBytes;
@@ -30,10 +30,12 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
 
     public QueueCleanup Cleanup => cleanup;
 
+    public AbsentSubscribers Absent => absent;
+
     /// <summary>The cache has had all entries up to this revision.</summary>
     public long Revision { get; private set; }
 
-    public bool HasStreamsToWake => _wakeOrder.Count > 0;
+    public bool HasStreamsToWake => !_toWake.IsEmpty;
 
     /// <summary>Any thread may read it.</summary>
     public long BacklogBytes => Volatile.Read(ref _backlogBytes);
@@ -58,15 +60,14 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
         foreach (var message in update.Messages)
         {
             var backlog = BacklogOf(message.Stream);
+            _backlogBytes += message.BacklogBytes + (backlog.First is null ? Charge.BytesPerStream : 0);
             backlog.Add(message);
-            _backlogBytes += message.BacklogBytes;
-            Wake(backlog);
-            _toWake[backlog]++;
+            _toWake.Add(backlog, newMessages: 1);
         }
 
-        foreach (var checkpoint in update.Checkpoints)
+        foreach (var (checkpoint, acknowledgement) in update.Checkpoints)
         {
-            BacklogOf(checkpoint.Stream).Restore(checkpoint);
+            BacklogOf(checkpoint.Stream).Restore(checkpoint, acknowledgement);
         }
 
         Revision = update.Revision;
@@ -79,36 +80,38 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
 
     public void Review(StreamBacklog backlog) => _toReview.Add(backlog);
 
-    public void Wake(StreamBacklog backlog)
-    {
-        if (_toWake.TryAdd(backlog, 0))
-        {
-            _wakeOrder.Enqueue(backlog);
-        }
-    }
+    public void Wake(StreamBacklog backlog) => _toWake.Add(backlog, newMessages: 0);
 
     /// <summary>Returns a stream's first message once for each new one, because a metric of the agent counts what it reads.</summary>
     public List<IBatchContainer> TakeStreamsToWake(int maxStreams)
     {
         List<IBatchContainer> firsts = [];
-        for (var i = 0; i < maxStreams && _wakeOrder.TryDequeue(out var backlog); i++)
+        foreach (var (backlog, newMessages) in _toWake.Take(maxStreams))
         {
-            _toWake.Remove(backlog, out var count);
             Review(backlog);
-            if (backlog.First is { } first)
+            if (backlog.First is not { } first)
             {
-                firsts.AddRange(Enumerable.Repeat(ForAgent(first, delivery: null), Math.Max(1, count)));
+                continue;
             }
+
+            if (!known.Contains(backlog.Stream) && absent.ObstacleOf(backlog.Stream) is { } obstacle)
+            {
+                backlog.SetAllAside(obstacle);
+                continue;
+            }
+
+            backlog.Found = known.Use(backlog.Stream);
+            firsts.AddRange(Enumerable.Repeat(ForAgent(first, delivery: null), Math.Max(1, newMessages)));
         }
 
         return firsts;
     }
 
-    public void Complete(QueuedMessage message)
+    public void Complete(QueuedMessage message, bool isLastOfStream)
     {
         if (message.EndsEntry)
         {
-            _backlogBytes -= message.BacklogBytes;
+            _backlogBytes -= message.BacklogBytes + (isLastOfStream ? Charge.BytesPerStream : 0);
             _oldestTicks = _backlogBytes == 0 ? 0 : _oldestTicks;
             cleanup.Delete(message.Stream, message.EntryKey);
         }
@@ -123,16 +126,22 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
 
         _checkedAt = Stopwatch.GetTimestamp();
         var oldest = DateTimeOffset.UtcNow.UtcTicks;
+        string? awaited = null;
         foreach (var backlog in _streams.Values)
         {
             if (backlog.First is { } first)
             {
                 oldest = Math.Min(oldest, TicksOf(first));
                 backlog.Check();
+                awaited = CheckSubscribers(backlog) ?? awaited;
             }
         }
 
         _oldestTicks = oldest;
+        if (awaited is not null)
+        {
+            absent.ReportWaiting(awaited);
+        }
     }
 
     /// <summary>Stores the last checkpoints, and releases the messages.</summary>
@@ -146,7 +155,6 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
         _streams.Clear();
         _toReview.Clear();
         _toWake.Clear();
-        _wakeOrder.Clear();
     }
 
     public void ReportUnobserved(StreamId stream)
@@ -161,9 +169,10 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
     // has a cursor for each subscriber.
     public bool TryPurgeFromCache([MaybeNullWhen(false)] out IList<IBatchContainer> purgedItems)
     {
+        known.Trim(IsIdle);
         foreach (var backlog in _toReview)
         {
-            if (_toWake.ContainsKey(backlog))
+            if (_toWake.Contains(backlog))
             {
                 continue;
             }
@@ -209,6 +218,32 @@ internal sealed partial class QueueCache(QueueServices services, QueueCleanup cl
     private static partial void LogUnobserved(ILogger logger, StreamId stream, string provider);
 
     private static long TicksOf(QueuedMessage message) => (QueueKeys.TimeOf(message.EntryKey) ?? DateTimeOffset.UtcNow).UtcTicks;
+
+    private bool IsIdle(StreamId stream) => !_streams.TryGetValue(stream, out var backlog) || backlog.IsIdle;
+
+    // Returns the name of an absent class for which the stream's messages wait.
+    private string? CheckSubscribers(StreamBacklog backlog)
+    {
+        if (backlog.Found is not { } found || _toWake.Contains(backlog))
+        {
+            return null;
+        }
+
+        if (absent.IsOutdated(found))
+        {
+            known.Drop(backlog.Stream);
+            Wake(backlog);
+            return null;
+        }
+
+        var missing = absent.MissingFrom(found);
+        if (missing is null && backlog.IsIdle)
+        {
+            Review(backlog);
+        }
+
+        return missing;
+    }
 
     private StreamBacklog BacklogOf(StreamId stream)
     {

@@ -53,18 +53,22 @@ internal sealed class QueueMessage : IBatchContainer, IOnDeserialized
     /// <summary>Returns an unread copy.</summary>
     public QueueMessage With(StoredMessage stored) => new(StreamId, SequenceToken, stored, _serializer);
 
-    // As with Orleans' own providers, a subscriber gets only the items of its type.
+    // Orleans' own providers leave out the items of other types, which would then count as handled.
     public IEnumerable<Tuple<T, StreamSequenceToken>> GetEvents<T>()
     {
         _reading = Stored.HandledItems;
         var items = _serializer.Deserialize<object[]>(Stored.Items)!;
-        for (var i = Stored.HandledItems; i < items.Length; i++)
+        if (items.Take(Stored.HandledItems..Stored.End).FirstOrDefault(static item => item is not T) is { } other)
         {
-            if (items[i] is T item)
-            {
-                _reading = i;
-                yield return new(item, new EventSequenceTokenV2(SequenceToken.SequenceNumber, SequenceToken.EventIndex + i));
-            }
+            throw SubscriberFailure.WrongType(
+                $"An item of {StreamId} is a {other.GetType()}, but its subscriber takes {typeof(T)}. Subscribe with a common base " +
+                "type, or give each type a stream of its own.");
+        }
+
+        for (var i = Stored.HandledItems; i < Stored.End; i++)
+        {
+            _reading = i;
+            yield return new((T)items[i], ItemTokens.Of(StreamId, SequenceToken.SequenceNumber, SequenceToken.EventIndex + i));
         }
 
         _reading = Stored.Count;

@@ -20,30 +20,31 @@ internal sealed class QueueReceiver : IQueueAdapterReceiver, IObservedQueue
     private readonly QueueFeed _feed;
     private readonly ProducerSweep? _sweep;
     private readonly AgentEvents _events;
-    private readonly RequiredSubscribers _required;
-    private readonly long? _period;
     private CancellationTokenRegistration? _onStop;
     private Task _background = Task.CompletedTask;
     private Task _arrival = Task.CompletedTask;
 
-    public QueueReceiver(QueueServices services, int queue, RequiredSubscribers required, IGrainContext agent, IServiceProvider host)
+    public QueueReceiver(QueueServices services, int queue, AbsentSubscribers absent, IGrainContext agent, IServiceProvider host)
     {
+        var streams = new AgentStreams(agent, services, OnDropped);
+        var failures = new FailurePolicy(services, queue, absent.Records, host);
         _services = services;
-        _required = required;
-        _period = required.CurrentPeriod();
-        _feed = new QueueFeed(services, queue);
-        Cache = new QueueCache(services, new QueueCleanup(services, queue, KnowsAllSubscribers));
-        Sender = new MessageSender(services, new FailurePolicy(services, KnowsAllSubscribers, host), _calling.Token);
+        _feed = new QueueFeed(services, queue, absent.Records);
+        Cache = new QueueCache(services, new QueueCleanup(services, queue), streams, absent);
+        Handlers = new HandlerSender(services, queue, host, _calling.Token);
+        Sender = new MessageSender(services, failures, Handlers, _calling.Token);
         var registry = ProducerRegistry.Of(host, services.Name);
         Registrations = new ProducerRegistrations(services, agent.GrainId, registry);
         _sweep = queue == 0 && registry is not null ? new ProducerSweep(services, registry, host) : null;
-        _events = new AgentEvents(agent, host, OnDropped);
+        _events = new AgentEvents(agent, host, streams);
         services.Metrics.Observe(this, services.Name, queue);
     }
 
     public QueueCache Cache { get; }
 
     public MessageSender Sender { get; }
+
+    public HandlerSender Handlers { get; }
 
     public ProducerRegistrations Registrations { get; }
 
@@ -65,13 +66,6 @@ internal sealed class QueueReceiver : IQueueAdapterReceiver, IObservedQueue
     public async Task<IList<IBatchContainer>> GetQueueMessagesAsync(int maxCount, CancellationToken cancellationToken)
     {
         _onStop ??= cancellationToken.Register(() => _calling.CancelAfter(CallTimeAfterStop));
-        if (!KnowsAllSubscribers())
-        {
-            _required.TryResume();
-            await Task.Delay(ReadTimeout, CancellationToken.None);
-            return [];
-        }
-
         if (!Cache.HasStreamsToWake)
         {
             _arrival = _arrival.IsCompleted ? _feed.Updates.WaitToReadAsync(_reading.Token).AsTask() : _arrival;
@@ -101,8 +95,6 @@ internal sealed class QueueReceiver : IQueueAdapterReceiver, IObservedQueue
         await Task.WhenAll(_background.WaitAsync(timeout), Cache.Cleanup.Finish(timeout), Registrations.Finish(timeout))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
-
-    private bool KnowsAllSubscribers() => _period is not null && _required.CurrentPeriod() == _period;
 
     private void OnDropped(StreamId stream)
     {

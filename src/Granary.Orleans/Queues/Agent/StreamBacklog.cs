@@ -1,3 +1,4 @@
+using Granary.Orleans.Queues.Handlers;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Queues.Agent;
@@ -15,7 +16,11 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
 
     // By subscription, the first message that it has not taken. This outlasts the cursors, and comes from checkpoints and tokens too.
     private readonly Dictionary<Guid, long> _progress = [];
+    private List<Acknowledgement>? _acknowledgements;
     private long _first;
+
+    // The subscribers that the agent has found have taken all messages before this one. Those from the first on wait for an absent class.
+    private long _taken;
     private long _end;
 
     private long _firstAtCheck = -1;
@@ -32,6 +37,12 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
 
     public bool HasCursors => _cursors.Count > 0;
 
+    /// <summary>The result of the agent's last lookup; null before the first.</summary>
+    public AgentStream? Found { get; set; }
+
+    /// <summary>Whether the agent has nothing to deliver.</summary>
+    public bool IsIdle => _taken == _end;
+
     public bool IsUnused => _messages.Count + _cursors.Count == 0;
 
     public QueuedMessage? MessageAt(long position) => _messages.GetValueOrDefault(position);
@@ -41,6 +52,7 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
     public BacklogCursor OpenCursor(bool atFirst)
     {
         _cursors.Add(new BacklogCursor(this, atFirst ? _first : _end));
+        _taken = Math.Min(_taken, _cursors[^1].Position);
         return _cursors[^1];
     }
 
@@ -49,7 +61,7 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
         // This includes the cursor that the agent holds during a lookup, whose result it discards if a subscriber leaves meanwhile.
         _cursors.Remove(cursor);
         cache.Review(this);
-        if (_cursors.Count == 0)
+        if (_cursors.Count == 0 && !IsIdle)
         {
             cache.Wake(this);
         }
@@ -111,30 +123,38 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
     /// <summary>Removes the messages that every subscriber has taken. The caller knows that each subscriber has a cursor.</summary>
     public void Settle()
     {
-        while (_first < _end && IsTakenByAll(_first))
+        _taken = _end;
+        foreach (var cursor in _cursors)
         {
-            _messages.Remove(_first, out var taken);
-            if (taken!.Addressee is { } addressee && !HasTaken(addressee, _first))
-            {
-                cache.Cleanup.ReturnDeadLetter(taken, addressee);
-            }
-
-            _first++;
-            cache.Complete(taken);
+            _taken = Math.Min(_taken, cursor.Position);
         }
 
-        if (_first == _end)
-        {
-            _progress.Clear();
-            DeleteCheckpoint();
-        }
+        var mayRemove = _first < _taken && Found is { } found && cache.Absent.MissingFrom(found) is null;
+        RemoveBefore(mayRemove ? _taken : _first, reason: null);
     }
 
-    public void Restore(StoredCheckpoint checkpoint)
+    /// <summary>Makes dead letters of all messages.</summary>
+    public void SetAllAside(string reason)
     {
-        // If the stream has drained meanwhile, the review deletes the checkpoint.
-        _hasCheckpoint = true;
+        _taken = _end;
+        RemoveBefore(_end, reason);
+    }
+
+    public void Restore(StoredCheckpoint checkpoint, Acknowledgement? acknowledgement)
+    {
+        // If the stream has drained meanwhile, the review deletes the key.
         cache.Review(this);
+        if (acknowledgement is null)
+        {
+            _hasCheckpoint = true;
+        }
+        else
+        {
+            DeleteAcknowledgements(earlier => earlier.Subscription == acknowledgement.Subscription && earlier.Key < acknowledgement.Key);
+            _acknowledgements ??= [];
+            _acknowledgements.Add(acknowledgement);
+        }
+
         foreach (var stored in checkpoint.Positions)
         {
             if (PositionOf(stored.Revision, stored.Index) is { } position)
@@ -152,7 +172,7 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
             SaveCheckpoint();
         }
 
-        _stalledChecks = _first == _firstAtCheck ? _stalledChecks + 1 : 0;
+        _stalledChecks = _first == _firstAtCheck && !IsIdle ? _stalledChecks + 1 : 0;
         if (_stalledChecks % ChecksPerWake == ChecksPerWake - 1)
         {
             cache.Wake(this);
@@ -191,17 +211,37 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
         }
     }
 
-    private bool IsTakenByAll(long position)
+    private void RemoveBefore(long position, string? reason)
     {
-        foreach (var cursor in _cursors)
+        for (; _first < position; _first++)
         {
-            if (cursor.Position <= position)
+            _messages.Remove(_first, out var message);
+            if (reason is not null || (message!.Addressee is { } addressee && !HasTaken(addressee, _first)))
             {
-                return false;
+                cache.Cleanup.SetAside(message!, reason ?? "The subscription no longer exists.");
             }
+
+            cache.Complete(message!, isLastOfStream: _messages.Count == 0);
         }
 
-        return true;
+        // An acknowledgement must outlast its entry, and a stream's keys are deleted in order.
+        if (_acknowledgements is { Count: > 0 })
+        {
+            var oldestEntry = First?.Token.SequenceNumber ?? long.MaxValue;
+            DeleteAcknowledgements(one => one.Item.Revision < oldestEntry);
+        }
+
+        if (_first == _end)
+        {
+            _progress.Clear();
+            DeleteCheckpoint();
+        }
+    }
+
+    private void DeleteAcknowledgements(Predicate<Acknowledgement> isUnneeded)
+    {
+        _acknowledgements?.FindAll(isUnneeded).ForEach(one => cache.Cleanup.Delete(stream, one.Key));
+        _acknowledgements?.RemoveAll(isUnneeded);
     }
 
     private void DeleteCheckpoint()

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
+using Granary.Orleans.Queues.Handlers;
 using Orleans;
 using Orleans.Runtime;
 using Orleans.Storage;
@@ -19,6 +20,11 @@ internal sealed class SubscriberCallFilter : IIncomingGrainCallFilter
 
     private async Task Deliver(IIncomingGrainCallContext call, QueueMessage sent)
     {
+        if (HandlerClass.Of(call.TargetContext.GrainInstance?.GetType()) is not null)
+        {
+            throw SubscriberFailure.NeedsHandlerCall(call.TargetId);
+        }
+
         var subscription = SubscriberCalls.SubscriptionOf(call);
         var message = SkipHandledItems(call, subscription, sent);
         var provider = SubscriberCalls.ProviderOf(call);

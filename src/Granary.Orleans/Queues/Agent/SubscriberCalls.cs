@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Granary.Orleans.Internals;
 using Orleans;
 using Orleans.Runtime;
@@ -23,6 +24,9 @@ internal static class SubscriberCalls
         call.MethodName == "DeliverBatch" && IsToSubscriber(call) ? call.Request.GetArgument(MessageArgument) as QueueMessage : null;
 
     public static Guid SubscriptionOf(IGrainCallContext call) => ((GuidId)call.Request.GetArgument(SubscriptionArgument)!).Guid;
+
+    /// <summary>Orleans marks the ID of an implicit subscription in its last bit.</summary>
+    public static bool IsImplicit(Guid subscription) => MemoryMarshal.AsBytes(new ReadOnlySpan<Guid>(in subscription))[^1] >= 0x80;
 
     public static string ProviderOf(IGrainCallContext call) => ((QualifiedStreamId)call.Request.GetArgument(StreamArgument)!).ProviderName;
 

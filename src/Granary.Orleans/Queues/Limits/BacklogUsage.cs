@@ -33,8 +33,9 @@ internal sealed class BacklogUsage
 
     public void Add(Charge charge)
     {
-        Bytes += charge.Bytes;
-        _ofNamespaces[charge.Namespace] = _ofNamespaces.GetValueOrDefault(charge.Namespace) + charge.Bytes;
+        var bytes = charge.Bytes + (_ofStreams.ContainsKey(charge.Stream) ? 0 : Charge.BytesPerStream);
+        Bytes += bytes;
+        _ofNamespaces[charge.Namespace] = _ofNamespaces.GetValueOrDefault(charge.Namespace) + bytes;
         _ofStreams[charge.Stream] = BytesOfStream(charge) + charge.Bytes;
     }
 

@@ -53,8 +53,8 @@ internal sealed class QueueLimits
 
         return Refuse(
             $"The stream {stream} in '{_services.Name}' has {full.BytesOfStream} undelivered bytes, and its queue {queue} has " +
-            $"{full.Bytes}. Try again later, look for a slow or failing subscriber, or raise GranaryQueueOptions.MaxBacklogBytes, " +
-            $"which is {full.Limit}.");
+            $"{full.Bytes}. Try again later, look for a slow, failing or absent subscriber, or raise " +
+            $"GranaryQueueOptions.MaxBacklogBytes, which is {full.Limit}.");
     }
 
     /// <summary>The same for a dead letter.</summary>
@@ -70,8 +70,8 @@ internal sealed class QueueLimits
 
     private GranaryException StoreRefusal(StreamId stream, Refusal full) => Refuse(
         $"Undelivered items and dead letters have {full.Bytes} bytes, of which the stream {stream} in '{_services.Name}' has " +
-        $"{full.BytesOfStream}. They must leave the rest of the store's quota to grain state. Try again later, look for a slow or " +
-        "failing subscriber, redeliver or delete dead letters, or raise Granary:QuotaBackendBytes (--quota-backend-bytes).");
+        $"{full.BytesOfStream}. They must leave the rest of the store's quota to grain state. Try again later, look for a slow, " +
+        "failing or absent subscriber, redeliver or delete dead letters, or raise Granary:QuotaBackendBytes (--quota-backend-bytes).");
 
     private async Task<Measurement> MeasureQueue(int queue)
     {

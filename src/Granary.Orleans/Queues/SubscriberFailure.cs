@@ -1,6 +1,8 @@
+using Granary.Client;
+using Grpc.Core;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Queues.Agent;
+namespace Granary.Orleans.Queues;
 
 /// <summary>The exceptions by which a subscriber's side tells the queue's silo more than the handler's own exception could.</summary>
 /// <remarks>They have a type of Orleans and keep their facts in <see cref="Exception.Data"/>, so every release can read them.</remarks>
@@ -8,6 +10,8 @@ internal static class SubscriberFailure
 {
     private const string HandledItemsKey = "Granary.HandledItems";
     private const string NotResumedKey = "Granary.NotResumed";
+    private const string WrongTypeKey = "Granary.WrongType";
+    private const string IsHandlerKey = "Granary.IsHandler";
 
     public static OrleansException NotResumed(GrainId subscriber, StreamId stream)
     {
@@ -19,6 +23,20 @@ internal static class SubscriberFailure
     }
 
     public static bool IsNotResumed(Exception failure) => failure.Data.Contains(NotResumedKey);
+
+    /// <summary>No retry can help, so the item becomes a dead letter immediately.</summary>
+    public static OrleansException WrongType(string message) => new(message) { Data = { [WrongTypeKey] = true } };
+
+    public static bool IsWrongType(Exception failure) => failure.Data.Contains(WrongTypeKey);
+
+    /// <summary>A silo of 9241692d takes this for an outage of the store, so the item waits until a newer one has its queue.</summary>
+    public static GranaryException NeedsHandlerCall(GrainId subscriber) =>
+        new($"{subscriber} is an IQueueHandler. Upgrade the silo that reads its queue.", StatusCode.Unavailable, mayHaveHappened: false)
+        {
+            Data = { [IsHandlerKey] = true },
+        };
+
+    public static bool IsFromHandler(Exception failure) => failure.Data.Contains(IsHandlerKey);
 
     public static OrleansException Wrap(Exception cause, int handledItems)
     {

@@ -1,0 +1,34 @@
+using System.Globalization;
+using System.Text;
+using Granary.Client;
+
+namespace Granary.Orleans.Due;
+
+/// <summary>Keys that are ordered by the time at which each is due.</summary>
+internal interface IDueKeys
+{
+    /// <summary>What the keys stand for, in a log message.</summary>
+    string Description { get; }
+
+    /// <summary>The text of <see cref="TimeText"/> follows it in each key.</summary>
+    Bytes Prefix { get; }
+
+    /// <summary>Acts on keys that are due, and deletes them. Several silos may do so concurrently, and again for a key that stays.</summary>
+    Task Take(IReadOnlyList<Bytes> keys, CancellationToken cancellationToken);
+}
+
+/// <summary>A time in UTC as text that sorts as the times do. It is a stored format.</summary>
+internal static class TimeText
+{
+    private const string Format = "'d'yyyy-MM-dd'T'HH:mm:ss.fffffff";
+    private const int Length = 28;
+
+    public static string Of(DateTime time) => time.ToString(Format, CultureInfo.InvariantCulture);
+
+    /// <summary>Reads the time at the start of a text. Any other text counts as the earliest time.</summary>
+    public static DateTime Parse(ReadOnlySpan<byte> text)
+    {
+        var start = Encoding.UTF8.GetString(text[..Math.Min(text.Length, Length)]);
+        return DateTime.TryParseExact(start, Format, CultureInfo.InvariantCulture, DateTimeStyles.None, out var time) ? time : default;
+    }
+}

@@ -1,0 +1,107 @@
+using System.Diagnostics;
+using Granary.Orleans.Batching;
+using Granary.Orleans.Queues.Scheduling;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Queues.Outbox;
+
+/// <summary>The items in an outbox, within what one txn can store.</summary>
+internal sealed class StagedItems
+{
+    // With a full state and its index entries, a write then stays within the servers' default limits.
+    private const int MaxStreams = 20;
+    private const int MaxScheduled = 20;
+    private const int MaxBytes = 256 << 10;
+    private const int BytesPerItem = 64;
+
+    private readonly List<StagedItem> _items = [];
+    private readonly HashSet<(QueueServices, StreamId)> _streams = [];
+    private readonly HashSet<string> _scheduled = [];
+    private int _bytes;
+
+    public IReadOnlyList<StagedItem> All => _items;
+
+    /// <summary>The used share of the nearest limit.</summary>
+    public double Fullness =>
+        Math.Max((double)_bytes / MaxBytes, Math.Max((double)_streams.Count / MaxStreams, (double)_scheduled.Count / MaxScheduled));
+
+    /// <summary>Returns the write of some items, when their streams have room.</summary>
+    public static async Task<StoreWrite[]> Prepare(List<StagedItem> items, CancellationToken cancellationToken)
+    {
+        var entries = items.Where(static item => item.Change is null).GroupBy(static item => item.Target).Select(stream =>
+            stream.Key.Queues.WriterOf(stream.Key.Stream)
+                .Prepare(stream.Key.Stream, [.. stream.Select(static item => item.Message!)], cancellationToken));
+
+        // The last change of an ID wins.
+        var changes = items.Where(static item => item.Change is not null).Reverse().DistinctBy(static item => item.Change!.Key)
+            .Select(item => item.Target.Queues.Scheduled.Prepare(item.Change!, cancellationToken));
+        return await Task.WhenAll(entries.Concat(changes));
+    }
+
+    /// <exception cref="InvalidOperationException">The item exceeds a limit.</exception>
+    public void Add(StagedItem item)
+    {
+        _items.Add(item);
+        Count(item);
+        if (Fullness > 1)
+        {
+            Remove(one => one == item, failure: "The outbox is full.");
+            throw new InvalidOperationException(
+                $"One write can publish {MaxBytes} bytes to {MaxStreams} streams, and schedule or cancel {MaxScheduled} items. The " +
+                $"item for {item.Target.Stream} exceeds that. Write the state first, or publish a reference to the data.");
+        }
+    }
+
+    /// <param name="isRemoved">Selects the items.</param>
+    /// <param name="failure">Why they are not published, or null if they are.</param>
+    public void Remove(Predicate<StagedItem> isRemoved, string? failure)
+    {
+        // Ending a span makes its parent the current one.
+        var current = Activity.Current;
+        foreach (var item in _items.FindAll(isRemoved))
+        {
+            item.Span?.SetStatus(failure is null ? ActivityStatusCode.Unset : ActivityStatusCode.Error, failure).Dispose();
+        }
+
+        Activity.Current = current is { IsStopped: false } ? current : null;
+        _items.RemoveAll(isRemoved);
+        _streams.Clear();
+        _scheduled.Clear();
+        _bytes = 0;
+        _items.ForEach(Count);
+    }
+
+    private void Count(StagedItem item)
+    {
+        _bytes += (item.Message?.Bytes ?? 0) + BytesPerItem;
+        if (item.Change is { } change)
+        {
+            _scheduled.Add(change.Key);
+        }
+        else
+        {
+            _streams.Add(item.Target);
+        }
+    }
+}
+
+/// <summary>An item in an outbox, or the cancellation of a scheduled one.</summary>
+internal sealed class StagedItem(QueueServices queues, StreamId stream, StoredMessage? message)
+{
+    public (QueueServices Queues, StreamId Stream) Target => (queues, stream);
+
+    /// <summary>Null for a cancellation.</summary>
+    public StoredMessage? Message => message;
+
+    /// <summary>Null for an item that is published immediately.</summary>
+    public ScheduleChange? Change { get; init; }
+
+    /// <summary>It lasts until the item is stored or discarded.</summary>
+    public Activity? Span { get; init; }
+
+    /// <summary>The call that has staged it, if any.</summary>
+    public OutboxCall? Call { get; init; }
+
+    /// <summary>The state object whose write has tried to store it; null before that.</summary>
+    public object? State { get; set; }
+}

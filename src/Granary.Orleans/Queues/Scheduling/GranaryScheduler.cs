@@ -1,0 +1,51 @@
+using Granary.Client;
+using Granary.Orleans.Queues;
+using Granary.Orleans.Queues.Scheduling;
+using Orleans.Runtime;
+using Orleans.Streams;
+
+namespace Granary.Orleans;
+
+/// <summary>
+/// Publishes items to queue streams at a later time. It is a service of silos and Orleans clients. For an item that belongs to a change of
+/// state, use <see cref="GranaryOutbox.Schedule"/>.
+/// </summary>
+public sealed class GranaryScheduler
+{
+    private readonly IServiceProvider _services;
+
+    internal GranaryScheduler(IServiceProvider services) => _services = services;
+
+    /// <summary>Stores an item that is published when it is due by the silo's <see cref="TimeProvider"/>, and never before.</summary>
+    /// <param name="stream">A stream of Granary's queues.</param>
+    /// <param name="item">The item, as it is now.</param>
+    /// <param name="dueAt">The time. If it has passed, the item is published immediately.</param>
+    /// <param name="id">Up to 256 characters, by which the item can be canceled. It replaces the stream's waiting item with this ID.</param>
+    /// <param name="cancellationToken">A token that cancels the call, which may still take effect.</param>
+    /// <exception cref="ArgumentException">The stream is not a queue stream of Granary, or the item or the ID is not valid.</exception>
+    /// <exception cref="GranaryException">The store has failed. With an ID, the call can be repeated until the item is due.</exception>
+    public async Task ScheduleAsync<T>(
+        IAsyncStream<T> stream, T item, DateTimeOffset dueAt, string? id = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(stream);
+        var queues = QueueServices.Of(stream, _services);
+        var due = DueTime.At(dueAt, id);
+        var message = queues.NewMessage(stream.StreamId, [item], RequestContext.Entries.ToDictionary());
+        using var span = QueueSpans.StartSend(queues.Name, stream.StreamId, count: 1);
+        await Write(queues, queues.Scheduled.ChangeOf(stream.StreamId, QueueSpans.WithTrace(message), due), cancellationToken);
+    }
+
+    /// <summary>Cancels a stream's scheduled item. Returns false if none with this ID is waiting, as when it has fallen due.</summary>
+    /// <exception cref="ArgumentException">The stream is not a queue stream of Granary, or the ID is empty or too long.</exception>
+    /// <exception cref="GranaryException">The store has failed.</exception>
+    public async Task<bool> CancelAsync<T>(IAsyncStream<T> stream, string id, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(stream);
+        var queues = QueueServices.Of(stream, _services);
+        var change = queues.Scheduled.ChangeOf(stream.StreamId, message: null, DueTime.Never(id));
+        return (await Write(queues, change, cancellationToken)).Results[0].Delete!.Deleted > 0;
+    }
+
+    private static async Task<TxnResult> Write(QueueServices queues, ScheduleChange change, CancellationToken cancellationToken) =>
+        await queues.Write(await queues.Scheduled.Prepare(change, cancellationToken), cancellationToken);
+}
