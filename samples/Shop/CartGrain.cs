@@ -15,12 +15,10 @@ internal interface ICartGrain : IGrainWithStringKey
     Task<Order?> CheckOut();
 }
 
-/// <summary>A customer's cart. It publishes its order to a queue stream, and a reminder empties it if it is abandoned.</summary>
+/// <summary>A customer's cart. It publishes its order to a queue stream, and expires if it is abandoned.</summary>
 internal sealed class CartGrain(IGranaryClient store, GranaryOutbox outbox, IConfiguration configuration)
-    : SavingGrain<CartGrain.Cart>, ICartGrain, IRemindable
+    : SavingGrain<CartGrain.Cart>, ICartGrain
 {
-    private const string Expiry = "expiry";
-
     public Task<string[]> Products() => Task.FromResult(State.Order?.Products ?? []);
 
     public async Task<bool> TryAdd(string product, CancellationToken cancellationToken)
@@ -31,8 +29,7 @@ internal sealed class CartGrain(IGranaryClient store, GranaryOutbox outbox, ICon
             return false;
         }
 
-        var lifetime = configuration.GetValue<TimeSpan>("Shop:CartLifetime");
-        await this.RegisterOrUpdateReminder(Expiry, lifetime, period: TimeSpan.FromMinutes(1), cancellationToken);
+        State.ExpiresAt = DateTimeOffset.UtcNow + configuration.GetValue<TimeSpan>("Shop:CartLifetime");
         State.Order = new Order(Guid.NewGuid(), [.. State.Order?.Products ?? [], product], (State.Order?.Cents ?? 0) + cents);
         await Save();
         return true;
@@ -46,22 +43,11 @@ internal sealed class CartGrain(IGranaryClient store, GranaryOutbox outbox, ICon
         {
             var streams = this.GetStreamProvider(GranaryQueueStreams.ProviderName);
             outbox.Add(streams.GetStream<Order>(ShippingGrain.Namespace, this.GetPrimaryKeyString()), order);
-            await Empty();
+            State.Order = null;
+            await Save();
         }
 
         return order;
-    }
-
-    public Task ReceiveReminder(string reminderName, TickStatus status) => Empty();
-
-    private async Task Empty()
-    {
-        State.Order = null;
-        await Save();
-        if (await this.GetReminder(Expiry) is { } reminder)
-        {
-            await this.UnregisterReminder(reminder);
-        }
     }
 
     [GenerateSerializer]
@@ -69,5 +55,8 @@ internal sealed class CartGrain(IGranaryClient store, GranaryOutbox outbox, ICon
     {
         [Id(0)]
         public Order? Order { get; set; }
+
+        [Id(1)]
+        public DateTimeOffset ExpiresAt { get; set; }
     }
 }

@@ -4,7 +4,9 @@ using Granary.Samples.Shop;
 using OpenTelemetry;
 
 var builder = WebApplication.CreateBuilder(args);
-builder.UseOrleans(silo => silo.UseGranary().AddGranaryIndex<CartGrain.Cart>("cents", cart => cart.Order?.Cents));
+builder.UseOrleans(silo => silo.UseGranary()
+    .AddGranaryIndex<CartGrain.Cart>("cents", cart => cart.Order?.Cents)
+    .AddGranaryExpiry<CartGrain.Cart>(cart => cart.ExpiresAt));
 if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
 {
     builder.Services.AddOpenTelemetry().WithTracing(tracing => tracing.AddSource("Microsoft.AspNetCore")).UseOtlpExporter();

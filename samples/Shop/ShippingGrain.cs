@@ -1,5 +1,4 @@
-using Orleans.Streams;
-using Orleans.Streams.Core;
+using Granary.Orleans;
 
 namespace Granary.Samples.Shop;
 
@@ -8,23 +7,17 @@ internal interface IShippingGrain : IGrainWithStringKey
     Task<List<Order>> Shipped();
 }
 
-/// <summary>Receives a customer's orders from their queue stream.</summary>
+/// <summary>Receives each of a customer's orders from their queue stream, exactly once.</summary>
 [ImplicitStreamSubscription(Namespace)]
-internal sealed class ShippingGrain : SavingGrain<List<Order>>, IShippingGrain, IStreamSubscriptionObserver
+internal sealed class ShippingGrain : Grain<List<Order>>, IShippingGrain, IQueueHandler<Order>
 {
     public const string Namespace = "orders";
 
     public Task<List<Order>> Shipped() => Task.FromResult(State);
 
-    public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) => handleFactory.Create<Order>().ResumeAsync(Ship);
-
-    private async Task Ship(Order order, StreamSequenceToken? token)
+    public Task HandleAsync(Order item, StreamId stream)
     {
-        // Delivery is at least once.
-        if (!State.Exists(shipped => shipped.Id == order.Id))
-        {
-            State.Add(order);
-            await Save();
-        }
+        State.Add(item);
+        return Task.CompletedTask;
     }
 }

@@ -17,6 +17,8 @@ public sealed class ApplicationTests(Browser browser) : ConsoleTest(browser)
         await shop.Order("bob");
         await shop.Post("/carts/<b>ann/tea");
         await shop.Post("/carts/<b>ann/tea");
+        var reminder = $$"""{"StartAt":"{{DateTime.UtcNow.AddHours(1):O}}","Period":"00:01:00"}""";
+        await Client.PutAsync("orleans/shop/reminders/00000001/cart%2F%3Cb%3Eann/expiry", reminder, cancellationToken: Cancellation);
 
         var page = await Open("#/application", Laptop);
 
