@@ -49,6 +49,7 @@ internal static class BenchCommand
         CompareCommand.CreateInProcess(),
         CompareCommand.CreateOrleans(),
         CompareCommand.CreateQueues(),
+        CompareCommand.CreateMessages(),
         CompareCommand.CreateIndexes(),
         ApplicationCommands.CreateGrains(),
         ApplicationCommands.CreateRecovery(),

@@ -350,6 +350,17 @@ internal static class CompareCommand
                 new QueueComparison(ShortRounds(quick, parsed.GetValue(rounds)), parsed.GetRequiredValue(script), report).Run(token));
     }
 
+    public static Command CreateMessages()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "messages",
+            "Measure exactly-once handlers, due times beside a million pending items, and many streams.",
+            [rounds],
+            (parsed, quick, report, token) =>
+                new MessageComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 200_000 : 1_000_000, report).Run(token));
+    }
+
     public static Command CreateLateness()
     {
         var leases = new Option<int>("--leases") { Description = "The number of concurrent leases.", DefaultValueFactory = _ => 100_000 };
