@@ -131,8 +131,8 @@ public abstract class ImplicitSubscriptionTests(Product? separate) : SiloTest(se
             Store.Put("jobs/unchanged");
         });
 
-        await ScriptOf("new").Recorder.Receives(gap);
-        await ScriptOf("deleted").Recorder.Receives(gap, "jobs/deleted");
+        await ScriptOf("new").Recorder.Receives(gap, "jobs/new");
+        await ScriptOf("deleted").Recorder.Receives(gap, "jobs/deleted", "jobs/deleted");
         await ScriptOf("a").Recorder.Receives("teams/a/1", "teams/a/2", gap);
         await ScriptOf("unchanged").Recorder.Receives("jobs/unchanged", "jobs/unchanged");
     }

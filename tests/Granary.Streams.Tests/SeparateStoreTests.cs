@@ -26,10 +26,10 @@ public abstract class SeparateStoreTests(Product separate) : SiloTest(separate)
         await Remote.Replace(() => Store.Put("jobs/kept"));
 
         await Task.WhenAll(ofPrefix.Select(static recorder => recorder.Receives("a/1", "reset")));
-        await kept.Receives("jobs/kept", "reset");
+        await kept.Receives("jobs/kept", "reset", "jobs/kept");
         Assert.InRange(Store.Put("a/2", "jobs/kept", "jobs/lost"), 1, 200);
         await Task.WhenAll(ofPrefix.Select(static recorder => recorder.Receives("a/1", "reset", "a/2")));
-        await kept.Receives("jobs/kept", "reset", "jobs/kept");
+        await kept.Receives("jobs/kept", "reset", "jobs/kept", "jobs/kept");
         await Recorder.Until("the grain without a key continues", () => lost.Commits.Count == 2);
     }
 

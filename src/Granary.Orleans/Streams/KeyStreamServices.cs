@@ -1,3 +1,4 @@
+using Granary.Orleans.Internals;
 using Granary.Streams.Delivery;
 using Granary.Streams.Hosting;
 using Granary.Streams.Reading;
@@ -23,6 +24,7 @@ internal static class KeyStreamServices
         }
 
         var services = silo.AddSubscribingGrains().Services;
+        OrleansInternals.ErrorDelegates.Check(services);
         services.AddSingleton<ClientStreamStore>().AddSingleton<IStreamStore>(static all => all.GetRequiredService<ClientStreamStore>());
 
         // The subscriptions of services use the client even beside a replica, because it outlasts a restart of the server.

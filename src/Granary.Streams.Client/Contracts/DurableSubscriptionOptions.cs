@@ -12,6 +12,7 @@ public sealed class DurableSubscriptionOptions
     /// <summary>
     /// Called with the namespace of an implicit subscription that has missed compacted revisions. A grain whose keys were all deleted in
     /// them cannot be identified, so only the application can notify it. The call is retried until it succeeds, and may be repeated.
+    /// Without it, the subscription is listed as failing until an operator skips the gap.
     /// </summary>
     public Func<string, RevisionCompactedException, Task>? OnImplicitGap { get; set; }
 

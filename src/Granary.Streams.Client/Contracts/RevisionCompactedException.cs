@@ -8,7 +8,8 @@ namespace Granary.Streams;
 /// </summary>
 /// <remarks>
 /// The handler may instead resume with a token, or unsubscribe. The exception means that events may be lost, so it can also occur if the
-/// compacted revisions had none for the stream. No other error reaches <c>OnErrorAsync</c>.
+/// compacted revisions had none for the stream. No other error reaches <c>OnErrorAsync</c>. A grain that subscribes to one key then
+/// receives that key's current state as a commit. A grain that subscribes to a prefix does not pass the gap without an error handler.
 /// </remarks>
 [GenerateSerializer, Alias("Granary.RevisionCompactedException")]
 public sealed class RevisionCompactedException : DataNotAvailableException

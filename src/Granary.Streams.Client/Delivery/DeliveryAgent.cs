@@ -79,6 +79,14 @@ internal sealed partial class DeliveryAgent(
                     isSkipped |= delivery.Skip(revision);
                 }
             }
+
+            foreach (var partition in _table.Owned.OfType<ImplicitPartition>())
+            {
+                if (id is null && SubscriptionReport.NameOf(partition.State.Subscription.Grain) == subscriber)
+                {
+                    isSkipped |= partition.SkipGap(revision);
+                }
+            }
         }
 
         return isSkipped;
@@ -269,6 +277,7 @@ internal sealed partial class DeliveryAgent(
         }
 
         return stored.Lagging.Length != current.Lagging.Length
+            || stored.Gap != current.Gap
             || (stored.Next < stored.Revision && stored.Next != current.Next)
             || stored.Revision < services.Source.CompactedRevision
             || (includeIdle && stored.Revision <= services.Source.LastUserRevision);

@@ -62,6 +62,15 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
         return true;
     }
 
+    /// <summary>Makes the next attempt drop a gap, if the delivery is failing at one.</summary>
+    public void SkipGap()
+    {
+        if (_failure?.Cause is { Commit: null } gap)
+        {
+            Skip(gap.Revision);
+        }
+    }
+
     // Callers hold locks, so the loop must not continue on their thread.
     public void Dispose() => _stopping.CancelAsync().Ignore();
 
@@ -75,7 +84,10 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
             try
             {
                 batch = await _cursor.Read(cancellationToken);
-                batch = batch.From.IsBefore(_isolateUntil) ? batch with { Items = batch.Items[..1] } : batch;
+
+                // A gap is sent alone, so that its first failure already names it as the cause.
+                var isAlone = batch.From.IsBefore(_isolateUntil) || batch.Items[0].Commit is null;
+                batch = isAlone ? batch with { Items = batch.Items[..1] } : batch;
                 hasAdvanced = await Attempt(batch, acknowledged, cancellationToken);
             }
             catch (Exception) when (cancellationToken.IsCancellationRequested || batch is null)

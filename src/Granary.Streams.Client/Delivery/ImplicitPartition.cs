@@ -17,6 +17,10 @@ internal sealed partial class ImplicitPartition : Partition
     private const int MaxStarting = 256;
     private const int KeysPerPage = 256;
 
+    private const string GapError =
+        "A compaction or a restore has removed events, so a grain whose keys are all gone may have missed their deletion. "
+        + "Set the option OnImplicitGap to notify such grains, or skip this revision to accept that.";
+
     // After this time, a delivery's first call no longer counts against MaxStarting, so that slow grains do not block the others.
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(1);
 
@@ -33,12 +37,16 @@ internal sealed partial class ImplicitPartition : Partition
     // The most recently started deliveries. Only the routing loop uses it.
     private readonly Queue<(Task Attempted, long Timestamp)> _starting = new();
 
+    // The lock guards its changes.
+    private volatile OpenGap? _gap;
+
     public ImplicitPartition(PartitionId id, ImplicitBinding binding, Checkpoint stored, DeliveryServices services)
         : base(id, stored)
     {
         _binding = binding;
         _keys = KeyRange.OfPrefix(binding.Prefix);
         _services = services;
+        _gap = stored.Gap;
         _cursor = Open(_keys, stored.Next, deletion: null);
         foreach (var grain in stored.Lagging)
         {
@@ -49,10 +57,37 @@ internal sealed partial class ImplicitPartition : Partition
     }
 
     /// <summary>The state of the prefix cursor, as that of a subscription of the grain <c>*</c>.</summary>
-    public SubscriptionState State => new(
-        new Subscription(Guid.Empty, GrainId.Create(Id.Type, "*"), CommitStream.OfPrefix(_binding.Prefix.Span)),
-        _cursor.Progress.Pending,
-        Failure: null);
+    public SubscriptionState State
+    {
+        get
+        {
+            var all = new Subscription(Guid.Empty, GrainId.Create(Id.Type, "*"), CommitStream.OfPrefix(_binding.Prefix.Span));
+            var failure = _gap is { } gap ? new DeliveryFailure(gap.Next, Cause: null, Count: 1, HandlerCount: 0, GapError) : null;
+            return new SubscriptionState(all, failure?.Revision ?? _cursor.Progress.Pending, failure);
+        }
+    }
+
+    /// <summary>Closes the gap that ends at a revision, also for the grains that fail at a gap. Returns false if there is none.</summary>
+    public bool SkipGap(long revision)
+    {
+        lock (_gate)
+        {
+            if (_gap?.Next != revision)
+            {
+                return false;
+            }
+
+            _gap = null;
+            foreach (var (delivery, _) in _deliveries.Values)
+            {
+                delivery.SkipGap();
+            }
+        }
+
+        LogSkipped(_services.Logger, Id, revision);
+        _services.Metrics.CountSkip(Id.Type);
+        return true;
+    }
 
     public override Checkpoint Capture(long registryRevision)
     {
@@ -64,8 +99,9 @@ internal sealed partial class ImplicitPartition : Partition
                 RemoveIfDone(grain, routed);
             }
 
-            return Checkpoint.Of(routed, _deliveries.Select(
-                static one => new LaggingSubscriber(one.Key.AsSpan().ToArray(), one.Value.Delivery.Progress.Pending)));
+            var grains = _deliveries.Select(
+                static one => new LaggingSubscriber(one.Key.AsSpan().ToArray(), one.Value.Delivery.Progress.Pending));
+            return Checkpoint.Of(routed, grains) with { Gap = _gap };
         }
     }
 
@@ -97,6 +133,7 @@ internal sealed partial class ImplicitPartition : Partition
         {
             try
             {
+                await NotifyOfGap();
                 var batch = await _cursor.Read(cancellationToken);
                 foreach (var item in batch.Items)
                 {
@@ -137,10 +174,13 @@ internal sealed partial class ImplicitPartition : Partition
         }
 
         _services.Metrics.CountGap(Id.Type);
-        if (_services.Options.Value.OnImplicitGap is { } notify)
+        lock (_gate)
         {
-            await notify(_binding.Namespace, gap.ToError());
+            var first = Math.Min(gap.Revision, _gap?.Revision ?? gap.Revision);
+            _gap = new OpenGap(first, gap.Next.Revision, gap.IsReset || _gap is { IsReset: true });
         }
+
+        await NotifyOfGap();
 
         // The grain of a prefix may have missed a deletion, even if its remaining keys are unchanged. A reset may have changed any key.
         var changedFrom = _binding.IsPerKey && !gap.IsReset ? gap.Revision : 0;
@@ -154,6 +194,20 @@ internal sealed partial class ImplicitPartition : Partition
             }
 
             keys = keys with { Start = KeyRange.Successor(last.Key) };
+        }
+    }
+
+    // The gap may be from an earlier deployment, which had no callback.
+    private async ValueTask NotifyOfGap()
+    {
+        if (_gap is { } gap && _services.Options.Value.OnImplicitGap is { } notify)
+        {
+            var item = new StreamItem(gap.Revision, new ItemPosition(gap.Next), Commit: null) { IsReset = gap.IsReset };
+            await notify(_binding.Namespace, item.ToError());
+            lock (_gate)
+            {
+                _gap = null;
+            }
         }
     }
 
@@ -259,6 +313,9 @@ internal sealed partial class ImplicitPartition : Partition
             running.Delivery.Dispose();
         }
     }
+
+    [LoggerMessage(8, LogLevel.Warning, "The implicit subscriptions {Partition} skip the gap before {Revision}, at an operator's request.")]
+    private static partial void LogSkipped(ILogger logger, PartitionId partition, long revision);
 
     [LoggerMessage(7, LogLevel.Warning, "Ignoring the {Stream}, because grains of type {Type} have {Kind} keys.{Suppressed}")]
     private static partial void LogNoGrain(ILogger logger, string stream, GrainType type, GrainKeyKind kind, string suppressed);

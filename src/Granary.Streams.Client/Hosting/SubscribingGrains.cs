@@ -20,7 +20,8 @@ internal static class SubscribingGrains
             .Validate(
                 static options => options is { RetryLimit: null, OnRetryLimit: null } or { RetryLimit: >= 0, OnRetryLimit: not null },
                 "RetryLimit must be 0 or more, and be set together with OnRetryLimit, which decides whether a commit is skipped.");
-        services.AddSingleton<SubscriberChecks>().AddSingleton<HandlerFailures>().AddSingleton<SubscriptionRegistry>();
+        services.AddSingleton<SubscriberChecks>().AddSingleton<HandlerFailures>().AddSingleton<GapRepair>();
+        services.AddSingleton<SubscriptionRegistry>();
         services.AddSingleton(ImplicitBindings.OfSilo).AddSingleton<SubscriptionMetrics>().AddSingleton<PartitionOwnership>();
         services.AddClientSubscriber().AddSingleton<KeyStreamProvider, GrainKeyStreams>();
         services.AddOptions<OrleansJsonSerializerOptions>().PostConfigure<KeyStreamProvider>(static (json, provider) =>

@@ -1,3 +1,7 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Granary.Protos;
+
 namespace Granary.Streams.Registry;
 
 /// <summary>The progress of a partition. A checkpoint never becomes false, so an outdated one only causes redelivery.</summary>
@@ -8,6 +12,19 @@ internal sealed record Checkpoint(long Revision, long Next, LaggingSubscriber[] 
 {
     private const int MaxBytes = 32 << 10;
     private const int EntryBytes = 40;
+
+    /// <summary>A gap of an implicit subscription that neither the application nor an operator has dealt with.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public OpenGap? Gap { get; init; }
+
+    /// <exception cref="JsonException">The value is not a checkpoint of this store.</exception>
+    public static Checkpoint Parse(KeyValue pair)
+    {
+        var checkpoint = JsonSerializer.Deserialize(pair.Value.Span, RegistryJson.Default.Checkpoint);
+        var isValid = checkpoint is { Next: > 0 } && checkpoint.Next <= pair.ModRevision
+            && checkpoint.Lagging.All(static one => one is { Id.Length: > 0, Next: > 0 });
+        return isValid ? checkpoint! : throw new JsonException("Its revisions are not those of this store.");
+    }
 
     /// <summary>Lists the subscribers that lag most. If too many lag, <see cref="Next"/> is lowered to cover the rest.</summary>
     public static Checkpoint Of(long revision, IEnumerable<LaggingSubscriber> subscribers)
@@ -40,3 +57,7 @@ internal sealed record Checkpoint(long Revision, long Next, LaggingSubscriber[] 
 /// <summary>A subscriber's first unacknowledged revision.</summary>
 /// <param name="Id">The ID of an explicit subscription, or for an implicit one the part of the key that names the grain.</param>
 internal sealed record LaggingSubscriber(byte[] Id, long Next);
+
+/// <summary>The revisions in which a grain may have lost all its keys, so that no event names it.</summary>
+/// <param name="Next">The first revision after the gap.</param>
+internal sealed record OpenGap(long Revision, long Next, bool IsReset);

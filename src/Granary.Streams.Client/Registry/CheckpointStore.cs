@@ -21,11 +21,7 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
     {
         try
         {
-            var pair = source.Find(KeyOf(partition));
-            var checkpoint = pair is null ? null : JsonSerializer.Deserialize(pair.Value.Span, RegistryJson.Default.Checkpoint);
-            return checkpoint is null || IsValid(checkpoint, pair!.ModRevision)
-                ? checkpoint
-                : throw new JsonException("Its revisions are not those of this store.");
+            return source.Find(KeyOf(partition)) is { } pair ? Checkpoint.Parse(pair) : null;
         }
         catch (JsonException exception)
         {
@@ -106,9 +102,6 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
         delivered is not null && long.TryParse(delivered.Value.Span, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
             ? Math.Min(revision, marker?.CreateRevision ?? revision)
             : marker?.CreateRevision;
-
-    private static bool IsValid(Checkpoint checkpoint, long writtenAt) =>
-        checkpoint.Next > 0 && checkpoint.Next <= writtenAt && checkpoint.Lagging.All(static one => one is { Id.Length: > 0, Next: > 0 });
 
     // A partition without subscriptions can still have keys: an unsubscription empties its key before it deletes it.
     private RequestOp DeleteIfUnused(PartitionId partition, long registryRevision) => new()

@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
 using Granary.Streams.Reading;
 using Orleans.Streams;
 
@@ -16,6 +18,26 @@ internal sealed class CommitHandler
 
     /// <summary>The observer, if it takes batches.</summary>
     public IAsyncBatchObserver<Commit>? BatchObserver => _batch;
+
+    /// <summary>False if the application has passed only a delegate for commits, so that Orleans' default ignores each error.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Only an application's silo asks, and that is not trimmed.")]
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Only an application's silo asks, and that is not trimmed.")]
+    public bool HasErrorHandler
+    {
+        get
+        {
+            var observer = (object?)_single ?? _batch!;
+            var orleans = typeof(AsyncObservableExtensions).Assembly;
+            if (observer.GetType().Assembly != orleans)
+            {
+                return true;
+            }
+
+            var fields = observer.GetType().GetFields(BindingFlags.Instance | BindingFlags.NonPublic);
+            var onError = fields.FirstOrDefault(static one => one.FieldType == typeof(Func<Exception, Task>))?.GetValue(observer);
+            return onError is Delegate handler && handler.Method.Module.Assembly != orleans;
+        }
+    }
 
     /// <summary>Passes the first item to the observer, or all commits before the next gap to a batch observer.</summary>
     /// <returns>The position after the items that were passed.</returns>

@@ -6,7 +6,8 @@ namespace Granary.Streams.Subscribers;
 
 /// <summary>A subscription's handler and the position up to which it has succeeded. Items before that position are duplicates.</summary>
 /// <param name="grain">The subscriber, or the default value for a client.</param>
-internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHandler handler, ILogger logger)
+/// <param name="gaps">Null for a client, which has only its error handler.</param>
+internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHandler handler, ILogger logger, GapRepair? gaps = null)
 {
     public StreamId Stream => stream;
 
@@ -16,6 +17,9 @@ internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHan
 
     /// <summary>Set when the application unsubscribes or resumes with a token, which it may do in the middle of a batch.</summary>
     public bool IsDetached { get; set; }
+
+    /// <summary>The commit that stands for the current gap, from the handler's call until that has succeeded.</summary>
+    public Commit? Repair { get; private set; }
 
     /// <summary>Passes the new items of a batch to the handler. Returns false if the consumer is detached.</summary>
     public async ValueTask<bool> Consume(StreamBatch batch, CancellationToken cancellationToken)
@@ -30,9 +34,18 @@ internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHan
 
             cancellationToken.ThrowIfCancellationRequested();
             var attempt = i == 0 ? batch.Failures + 1 : 1;
-            Position = await Handler.Handle(new ArraySegment<StreamItem>(batch.Items)[i..], new DeliverySpans(grain, stream), attempt);
+            Repair = null;
+            var next = await Handler.Handle(new ArraySegment<StreamItem>(batch.Items)[i..], new DeliverySpans(grain, stream), attempt);
 
-            // Orleans' default error handler does nothing.
+            // The error handler may have resumed with a token, or unsubscribed.
+            if (item.Commit is null && !IsDetached && gaps is not null && await gaps.Close(stream, item, Handler) is { } repair)
+            {
+                Repair = repair.Commit;
+                await Handler.Handle(new[] { repair }, new DeliverySpans(grain, stream), attempt);
+                Repair = null;
+            }
+
+            Position = next;
             if (item.IsReset)
             {
                 LogReset(logger, stream, item.Next.Revision);

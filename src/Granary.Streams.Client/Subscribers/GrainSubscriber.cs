@@ -15,6 +15,7 @@ internal sealed class GrainSubscriber(
     ImplicitBindings bindings,
     SubscriberChecks checks,
     HandlerFailures failures,
+    GapRepair gaps,
     ILogger<GrainSubscriber> logger) : ISubscriber, IDeliveryExtension
 {
     // The epoch of a subscription while it is being written. Every batch is outdated by comparison.
@@ -62,7 +63,7 @@ internal sealed class GrainSubscriber(
 
         if (id == ImplicitId(stream))
         {
-            var consumer = new Consumer(_grain.GrainId, stream, handler, logger) { Position = new ItemPosition(from ?? 0) };
+            var consumer = new Consumer(_grain.GrainId, stream, handler, logger, gaps) { Position = new ItemPosition(from ?? 0) };
             Replace(id, new Attachment(consumer) { OwnersSinceToken = from is null ? null : [] });
             return true;
         }
@@ -199,7 +200,7 @@ internal sealed class GrainSubscriber(
     private async Task<bool> StartEpoch(Subscription subscription, CommitHandler handler, Func<Task<long?>> request)
     {
         // Attached first, because a reentrant grain can receive the epoch's first batch before the registry's response.
-        var attachment = new Attachment(new Consumer(_grain.GrainId, subscription.Stream, handler, logger)) { Epoch = Unwritten };
+        var attachment = new Attachment(new Consumer(_grain.GrainId, subscription.Stream, handler, logger, gaps)) { Epoch = Unwritten };
         var previous = Replace(subscription.Id, attachment);
         try
         {

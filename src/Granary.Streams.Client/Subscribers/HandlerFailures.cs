@@ -29,13 +29,14 @@ internal sealed partial class HandlerFailures(
 
         // A batch observer may have failed for any of its commits. The sender finds out which, by retrying them one at a time.
         var isCause = consumer.Handler.BatchObserver is null || completed == batch.Items.Length - 1;
-        if (isCause && failures > options.Value.RetryLimit && item.Commit is not null && !consumer.IsDetached)
+        var commit = item.Commit ?? consumer.Repair;
+        if (isCause && failures > options.Value.RetryLimit && commit is not null && !consumer.IsDetached)
         {
             var failed = new FailedCommit
             {
                 Subscriber = grain.GrainId,
                 Stream = consumer.Stream,
-                Commit = item.Commit,
+                Commit = commit,
                 Failures = failures,
                 Exception = exception,
                 Services = grain.ActivationServices,
@@ -44,7 +45,7 @@ internal sealed partial class HandlerFailures(
             {
                 if (await options.Value.OnRetryLimit!(failed))
                 {
-                    LogSkipped(logger, exception, grain.GrainId, item.Revision, consumer.Stream, failures);
+                    LogSkipped(logger, exception, grain.GrainId, commit.Revision, consumer.Stream, failures);
                     metrics.CountFailure(grain.GrainId.Type);
                     metrics.CountSkip(grain.GrainId.Type);
                     consumer.Position = item.Next;

@@ -122,6 +122,18 @@ internal static class OrleansInternals
             static type => OrleansTypes.Has($"{type}, Orleans.Runtime")),
     };
 
+    public static readonly OrleansInternal ErrorDelegates = new()
+    {
+        Name = "the error delegate of a stream's observer",
+        Purpose = "see whether a subscriber of a prefix has an error handler",
+        Without = "a subscriber that passes delegates fails at each gap until an operator skips it",
+        Probe = static () => Array.TrueForAll(
+            ["GenericAsyncObserver", "GenericAsyncBatchObserver"],
+            static type => OrleansTypes.Has(
+                $"Orleans.Streams.{type}`1, Orleans.Streaming",
+                "System.Func`2[System.Exception,System.Threading.Tasks.Task] onErrorAsync")),
+    };
+
     // Queue streams. The folder Queues/Agent says how they use these.
 
     public static readonly OrleansInternal AgentCalls = new()
