@@ -1,5 +1,6 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Placement;
+using Granary.Grains.Subscriptions;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Policies;
@@ -14,11 +15,11 @@ namespace Granary.Grains.Maintenance;
 
 /// <summary>
 /// Compacts automatically, in one of etcd's two modes: periodically, to the revision that was current one retention period ago, or by
-/// revision, to a fixed number of revisions before the current one.
+/// revision, to a fixed number of revisions before the current one. It keeps what subscribers have yet to receive, while the quota allows.
 /// </summary>
 public sealed partial class AutoCompaction(
     Replica replica, ILeadership leadership, StoreGrainFactory grains, AutoCompactionOptions options, TimeProvider time,
-    KeyRangeOptions store, ILogger<AutoCompaction> logger) : BackgroundService
+    KeyRangeOptions store, ILogger<AutoCompaction> logger, IHistoryBudget? budget = null) : BackgroundService
 {
     private const int SamplesPerInterval = 10;
 
@@ -28,6 +29,7 @@ public sealed partial class AutoCompaction(
     private static readonly TimeSpan RevisionInterval = TimeSpan.FromMinutes(5);
 
     private readonly MessageThrottle _fileErrors = new(time, TimeSpan.FromMinutes(10));
+    private readonly MessageThrottle _waits = new(time, LongestInterval);
 
     // The last revision that this service compacted to, so that an idle store is not compacted again.
     private long _compacted;
@@ -120,7 +122,14 @@ public sealed partial class AutoCompaction(
     {
         // In a cluster, only the leader compacts.
         var leader = leadership.Leader;
-        if (!leader.IsLocal || revision <= 0 || revision <= Math.Max(_compacted, replica.State.CompactedRevision))
+        var compacted = Math.Max(0, Math.Max(_compacted, replica.State.CompactedRevision));
+        if (!leader.IsLocal || revision <= compacted)
+        {
+            return false;
+        }
+
+        revision = LimitToCheckpoints(revision);
+        if (revision <= compacted)
         {
             return false;
         }
@@ -145,8 +154,41 @@ public sealed partial class AutoCompaction(
         return true;
     }
 
+    private long LimitToCheckpoints(long revision)
+    {
+        using var view = replica.View();
+        if (new StoredSubscriptions(view).OldestNeeded() is not { } needed || needed.Revision > revision)
+        {
+            return revision;
+        }
+
+        if (budget is { AllowsMoreHistory: false })
+        {
+            Log.Overtaking(logger, needed.Key, needed.Revision);
+            return revision;
+        }
+
+        if (_waits.TryPass())
+        {
+            Log.Waiting(logger, needed.Revision, needed.Key[..(needed.Key.LastIndexOf('/') + 1)]);
+        }
+
+        // The events of the compacted revision itself lose their previous key-values.
+        return needed.Revision - 1;
+    }
+
     private static partial class Log
     {
+        [LoggerMessage(
+            4,
+            LogLevel.Warning,
+            "Compaction waits for a subscriber at revision {Revision}, so history grows and deleted values are not erased. " +
+            "Start or repair it; `granary streams` lists the failures. If the subscription was removed, delete the keys under {Prefix}")]
+        public static partial void Waiting(ILogger logger, long revision, string prefix);
+
+        [LoggerMessage(5, LogLevel.Warning, "Half of the quota is used, so compaction overtakes the checkpoint {Key} at {Revision}.")]
+        public static partial void Overtaking(ILogger logger, string key, long revision);
+
         [LoggerMessage(1, LogLevel.Information, "Compacting to revision {Revision} according to --auto-compaction-retention.")]
         public static partial void Compacting(ILogger logger, long revision);
 

@@ -1,8 +1,10 @@
+using System.Text.Json;
 using Google.Protobuf;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos.Admin;
 using Granary.Streams.Reading;
+using Granary.Streams.Registry;
 
 namespace Granary.Grains.Subscriptions;
 
@@ -43,6 +45,47 @@ public sealed class StoredSubscriptions(IKeyspaceView view)
         }
 
         return reports;
+    }
+
+    /// <summary>Returns the oldest revision that a subscriber has yet to receive, and the key of its checkpoint.</summary>
+    /// <remarks>It omits the subscribers that a compaction has overtaken, because they continue from the current keys.</remarks>
+    public (long Revision, string Key)? OldestNeeded()
+    {
+        (long Revision, string Key)? oldest = null;
+        foreach (var keys in Services().Select(ReservedKeys.OfService))
+        {
+            using var cursor = view.Scan(ReservedKeys.Under(keys.Checkpoints), view.Revision);
+            while (cursor.MoveNext(ref _budget) == CursorMove.KeyValue)
+            {
+                var pair = cursor.Read(withValue: true);
+                foreach (var next in PositionsIn(pair).Where(next => next >= view.CompactedRevision))
+                {
+                    oldest = oldest?.Revision <= next ? oldest : (next, pair.Key.ToStringUtf8());
+                }
+            }
+        }
+
+        return oldest;
+    }
+
+    private static long[] PositionsIn(Protos.KeyValue pair)
+    {
+        // Such a checkpoint stays where it was at the upgrade, while its successor advances.
+        if (PredecessorSubscription.HasKey(pair.Key.ToStringUtf8()))
+        {
+            return [];
+        }
+
+        try
+        {
+            var checkpoint = Checkpoint.Parse(pair);
+            return [checkpoint.Next, .. checkpoint.Lagging.Select(static one => one.Next)];
+        }
+        catch (JsonException)
+        {
+            // Another client has written the key.
+            return [];
+        }
     }
 
     private IEnumerable<string> Services()

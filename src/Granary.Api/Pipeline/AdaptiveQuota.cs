@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Api.Usage;
+using Granary.Grains.Maintenance;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
@@ -24,7 +25,7 @@ namespace Granary.Api.Pipeline;
 [SuppressMessage("Usage", "CA2213", Justification = "Calls may arrive after a stop, and the semaphore has no wait handle.")]
 internal sealed partial class AdaptiveQuota(
     Replica replica, ClusterQuota cluster, ILeadership leadership, ReadBarrier barrier, Compactions compactions, Alarms alarms,
-    RequestDeadlines deadlines, ApiOptions options, TimeProvider time, ILogger<AdaptiveQuota> logger) : BackgroundService
+    RequestDeadlines deadlines, ApiOptions options, TimeProvider time, ILogger<AdaptiveQuota> logger) : BackgroundService, IHistoryBudget
 {
     // A pass compacts the history that existed at its start, while other members write more. Deletions can continue on a full store.
     private const int MaxPasses = 8;
@@ -43,6 +44,9 @@ internal sealed partial class AdaptiveQuota(
     private long _chargedWhenFull;
 
     public bool IsEnabled => options.CompactsToFit?.Invoke() is true;
+
+    // Without this mode, the history up to the next compaction must fit. A store that is sized for its retention holds twice as much.
+    public bool AllowsMoreHistory => IsEnabled || FreeBytes > cluster.ReportedBytes / 2;
 
     private long FreeBytes => cluster.Bytes is > 0 and var quota ? quota - replica.ChargedBytes(quota) : long.MaxValue;
 

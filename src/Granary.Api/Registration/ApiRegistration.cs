@@ -10,6 +10,7 @@ using Granary.Api.Routing;
 using Granary.Api.Routing.Writes;
 using Granary.Api.Services;
 using Granary.Api.Usage;
+using Granary.Grains.Maintenance;
 using Granary.Grains.Replication;
 using Granary.Grains.Subscriptions;
 using Granary.Mvcc.Auth;
@@ -40,6 +41,7 @@ internal static class ApiRegistration
         services.AddSingleton<Quota>();
         services.AddSingleton<ClusterQuota>().AddHostedService(static provider => provider.GetRequiredService<ClusterQuota>());
         services.AddSingleton<AdaptiveQuota>().AddHostedService(static provider => provider.GetRequiredService<AdaptiveQuota>());
+        services.AddSingleton<IHistoryBudget>(static provider => provider.GetRequiredService<AdaptiveQuota>());
         services.AddSingleton<CallErrors>();
 
         // An instance, so that the container does not dispose of it while an in-process call is still hashing.

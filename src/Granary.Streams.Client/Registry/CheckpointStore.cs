@@ -91,7 +91,7 @@ internal sealed partial class CheckpointStore(IStreamStore store, IChangeSource 
         var (markers, _) = await source.ReadAll(ReservedKeys.Under(store.Keys.ImplicitStarts), cancellationToken);
         var continued = bindings.Select(binding => MarkerOf(binding.Predecessor.Partition(0)).Start);
         var others = markers.Select(static marker => marker.Key).Except(continued).Select(static key => key.ToStringUtf8());
-        foreach (var key in others.Where(static key => key.Contains($"/{PredecessorSubscription.Kind}%3A", StringComparison.Ordinal)))
+        foreach (var key in others.Where(PredecessorSubscription.HasKey))
         {
             LogAbandoned(logger, key);
         }

@@ -9,11 +9,14 @@ namespace Granary.Streams.Registry;
 /// </remarks>
 internal sealed record PredecessorSubscription(string ServiceId, GrainType Type, string Prefix)
 {
-    public const string Kind = "granary-changes-under";
+    private const string Kind = "granary-changes-under";
 
     /// <summary>The key of the last delivered revision. Only 0.2.0-alpha.0.1373 has checkpoints of partitions instead.</summary>
     public string DeliveredKey =>
         string.Join('/', new[] { "orleans", ServiceId, "subscriptions", $"{Type}", Prefix }.Select(Uri.EscapeDataString));
+
+    /// <summary>Whether a marker's or a checkpoint's key is that of a predecessor.</summary>
+    public static bool HasKey(string key) => key.Contains($"/{Kind}%3A", StringComparison.Ordinal);
 
     public PartitionId Partition(int index) => new(Type, $"{Kind}:{Prefix}", index);
 

@@ -5,8 +5,10 @@ using Granary.Grains.Placement;
 using Granary.Mvcc.Policies;
 using Granary.Protos;
 using Granary.Replication.Roles;
+using Granary.Settings;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Server.Tests.Capacity;
@@ -91,6 +93,56 @@ public sealed class AutoCompactionTests
         await clock.Tick(TimeSpan.FromMinutes(1));
         await Compacted(server, 21);
         await compaction.StopAsync(Cancellation);
+    }
+
+    [Theory]
+    [InlineData("granary", AutoCompactionMode.Adaptive)]
+    [InlineData("second", AutoCompactionMode.Periodic)]
+    public async Task Compaction_waits_for_a_subscriber_and_says_so_until_the_quota_needs_the_space(string service, object mode)
+    {
+        const int QuotaBytes = 8 << 20;
+        await using var server = await InProcessServer.Start(
+            Cancellation, options => options with { QuotaBackendBytes = QuotaBytes, AutoCompactionMode = (AutoCompactionMode)mode });
+        var checkpoints = $"orleans/{service}/streams/checkpoints/job/";
+        for (var i = 0; i < 10; i++)
+        {
+            await Put("k", ByteString.Empty);
+        }
+
+        await Put(checkpoints + "0", ByteString.CopyFromUtf8("""{"revision":9,"next":9,"lagging":[{"id":"YQ==","next":5}]}"""));
+        await Put(checkpoints + "1", ByteString.CopyFromUtf8("damaged"));
+        await Put(checkpoints + "granary-changes-under%3Ajobs/0", ByteString.CopyFromUtf8("""{"revision":2,"next":2,"lagging":[]}"""));
+        var (clock, log) = (new CountedTime(), new RecordedLog());
+        using var loggers = new LoggerFactory([log]);
+        var budget = server.Services.GetRequiredService<IHistoryBudget>();
+        using var compaction = ActivatorUtilities.CreateInstance<AutoCompaction>(
+            server.Services, new AutoCompactionOptions { RetentionRevisions = 1 }, clock, loggers.CreateLogger<AutoCompaction>());
+        await clock.FirstWait(compaction.StartAsync);
+
+        await clock.Tick(TimeSpan.FromMinutes(5));
+        await Compacted(server, 4);
+        Assert.Equal(1, log.CountOf($"delete the keys under {checkpoints}"));
+
+        var incompressible = new byte[512 << 10];
+        for (var i = 0; i < 9; i++)
+        {
+            new Random(i).NextBytes(incompressible);
+            await Put("k", ByteString.CopyFrom(incompressible));
+        }
+
+        // The adaptive mode makes space by itself, later.
+        var isAdaptive = mode is AutoCompactionMode.Adaptive;
+        await Eventually.Holds("the size is known", () => Task.FromResult(budget.AllowsMoreHistory == isAdaptive), Generous, Cancellation);
+        await clock.Tick(TimeSpan.FromMinutes(5));
+        await Compacted(server, isAdaptive ? 4 : server.Replica.State.Revision - 1);
+
+        await server.Kv.DeleteRangeAsync(new() { Key = ByteString.CopyFromUtf8(checkpoints + "0") }, cancellationToken: Cancellation);
+        await clock.Tick(TimeSpan.FromMinutes(5));
+        await Compacted(server, server.Replica.State.Revision - 1);
+        await compaction.StopAsync(Cancellation);
+
+        async Task Put(string key, ByteString value) =>
+            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = value }, cancellationToken: Cancellation);
     }
 
     private static AutoCompaction Start(InProcessServer server, TimeProvider clock, AutoCompactionOptions options, string? file = null) =>
