@@ -270,6 +270,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
             .AddGranaryDurableSubscriptions()
             .Configure<ClusterOptions>(options => (options.ClusterId, options.ServiceId) = (_service, _service))
             .ConfigureEndpoints(IPAddress.Loopback, LoopbackPorts.Take(), LoopbackPorts.Take()));
+        builder.UseOrleans(ToldGrain.AddTo);
         return builder;
     }
 }

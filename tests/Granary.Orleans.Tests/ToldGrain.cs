@@ -1,5 +1,7 @@
 using Granary.Streams;
 using Orleans;
+using Orleans.Configuration;
+using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Streams;
 using Orleans.Streams.Core;
@@ -9,12 +11,14 @@ namespace Granary.Orleans.Tests;
 /// <summary>Records the changes to its keys, without ever being called.</summary>
 [ImplicitStreamSubscription(CommitStream.KeysUnder + Prefix)]
 [ImplicitStreamSubscription(CommitStream.PrefixesUnder + Prefix)]
-public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGrain.Told> told)
-    : Grain, IToldGrain, IStreamSubscriptionObserver
+public abstract class ToldGrain(IPersistentState<ToldGrain.Told> told) : Grain, IToldGrain, IStreamSubscriptionObserver
 {
     public const string Prefix = "told/";
 
     private int _refusals;
+
+    /// <summary>Orleans does not find a private class, so the silos of other tests start without durable subscriptions.</summary>
+    public static void AddTo(ISiloBuilder silo) => silo.Configure<GrainTypeOptions>(static grains => grains.Classes.Add(typeof(Added)));
 
     public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) => handleFactory.Create<Commit>().ResumeAsync(Record);
 
@@ -44,4 +48,7 @@ public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGra
         [Id(0)]
         public List<string> Notes { get; set; } = [];
     }
+
+    [GrainType("told")]
+    private sealed class Added([PersistentState("told")] IPersistentState<Told> told) : ToldGrain(told);
 }

@@ -44,7 +44,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryClustering(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
+        AddCommonServices(builder);
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
         builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>());
@@ -75,6 +75,7 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
+        SubscriberClassCheck.AddTo(builder.Services);
         GranaryStorageServices.AddTo(builder.Services, name, configure);
         builder.Services.ConfigureNamedOptionForLogging<GranaryGrainStorageOptions>(name);
         builder.Services.TryAddSingleton<StorageOverlapWarning>();
@@ -94,7 +95,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryReminderService(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
+        AddCommonServices(builder);
         builder.AddReminders();
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IReminderTable, GranaryReminderTable>();
@@ -112,7 +113,7 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
+        AddCommonServices(builder);
         return builder.AddGrainDirectory(name, static (services, name) => new GranaryGrainDirectory(
             name,
             services.GetRequiredService<IGranaryClient>(),
@@ -127,7 +128,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryLeaseProvider(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
+        AddCommonServices(builder);
         builder.Services.AddSingleton<ILeaseProvider, GranaryLeaseProvider>();
         return builder;
     }
@@ -136,6 +137,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder AddGranaryQueueStreams(this ISiloBuilder builder, string name, Action<GranaryQueueOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
+        SubscriberClassCheck.AddTo(builder.Services);
         GranaryQueueStreams.AddTo(builder, name, configure);
         return builder;
     }
@@ -157,8 +159,14 @@ public static class GranaryHostingExtensions
         this ISiloBuilder builder, Action<DurableSubscriptionOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
+        AddCommonServices(builder);
         KeyStreamServices.AddTo(builder);
         return builder.Configure(configure ?? (static _ => { }));
+    }
+
+    private static void AddCommonServices(ISiloBuilder builder)
+    {
+        ProtobufCodec.AddTo(builder.Services.AllowClientExceptions());
+        SubscriberClassCheck.AddTo(builder.Services);
     }
 }
