@@ -11,7 +11,7 @@ namespace Granary.Orleans.Storage;
 /// and a default <c>ImmutableArray</c> cannot be written. So a default value that Orleans' serializer cannot write and read stays omitted.
 /// </remarks>
 /// <param name="standard">The settings of Orleans' own serializer.</param>
-internal sealed class DefaultValueContracts(JsonSerializerSettings standard) : DefaultContractResolver
+internal sealed class DefaultValueContracts(JsonSerializerSettings standard) : CompleteContracts
 {
     protected override JsonProperty CreateProperty(MemberInfo member, MemberSerialization memberSerialization)
     {

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Globalization;
 using Granary.Streams.Hosting;
 using Newtonsoft.Json;
 using Newtonsoft.Json.Serialization;
@@ -7,11 +8,14 @@ using Orleans.Storage;
 
 namespace Granary.Orleans.Storage;
 
-/// <summary>Orleans' JSON format, including default values, and for classes that Orleans has no serializer for too.</summary>
-/// <remarks>Orleans' own serializer reads the text, although it ignores the default values in it.</remarks>
+/// <summary>Orleans' JSON format, with default values and hidden members, and for classes that Orleans has no serializer for too.</summary>
+/// <remarks>Orleans' own serializer reads the text, although it ignores the default values and the hidden members in it.</remarks>
 internal sealed class JsonStateSerializer : IGrainStorageSerializer
 {
-    private readonly ConcurrentDictionary<Type, JsonSerializerSettings> _settingsOfState = new();
+    // Ends a text whose hidden members are known to be readable. Other writers never read them, so theirs can hold anything.
+    private const char VerifiedMark = '\n';
+
+    private readonly ConcurrentDictionary<Type, StateFormat> _formats = new();
     private readonly JsonSerializerSettings _settings;
     private readonly IServiceProvider _services;
 
@@ -30,19 +34,13 @@ internal sealed class JsonStateSerializer : IGrainStorageSerializer
 
     public BinaryData Serialize<T>(T? input)
     {
-        var settings = SettingsOf(typeof(T));
-        if (settings.SerializationBinder is not DeclaredTypeBinder binder)
-        {
-            return new BinaryData(JsonConvert.SerializeObject(input, typeof(T), settings));
-        }
-
-        var written = new WrittenTypes(binder);
-        var text = JsonConvert.SerializeObject(input, typeof(T), new JsonSerializerSettings(settings) { SerializationBinder = written });
+        var format = FormatOf(typeof(T));
+        var written = new WrittenTypes(format.IsVerified);
+        var text = format.Write(input, written);
         if (written.Doubtful is { } doubtful)
         {
             // The reader skips some members, such as computed ones, so only a read shows whether it needs these types.
-            RefuseUnreadable<T>(text, settings);
-            doubtful.ForEach(binder.MarkWritable);
+            format.Verify(text, doubtful);
         }
 
         return new BinaryData(text);
@@ -51,49 +49,117 @@ internal sealed class JsonStateSerializer : IGrainStorageSerializer
     public T? Deserialize<T>(BinaryData input)
     {
         var text = input.ToString();
-        return string.IsNullOrWhiteSpace(text) ? default : JsonConvert.DeserializeObject<T>(text, SettingsOf(typeof(T)));
+        return string.IsNullOrWhiteSpace(text) ? default : (T?)FormatOf(typeof(T)).Read(text);
     }
 
-    private static void RefuseUnreadable<T>(string text, JsonSerializerSettings settings)
+    private StateFormat FormatOf(Type state) =>
+        _formats.GetOrAdd(state, static (state, self) => new StateFormat(state, self._settings, self._services), this);
+
+    // The settings and the binder of one class of state.
+    private sealed class StateFormat : ISerializationBinder
     {
-        try
+        private readonly ConcurrentDictionary<Type, bool> _verified = new();
+        private readonly Type _state;
+        private readonly JsonSerializerSettings _settings;
+        private readonly DeclaredTypeBinder? _binder;
+
+        public StateFormat(Type state, JsonSerializerSettings settings, IServiceProvider services)
         {
-            _ = JsonConvert.DeserializeObject<T>(text, settings);
+            // An application's own binder decides alone.
+            var binder = (settings.SerializationBinder as RenamedAssemblyBinder)?.Inner ?? settings.SerializationBinder;
+            _binder = binder?.GetType() == typeof(OrleansJsonSerializationBinder) ? new(state, settings, services) : null;
+            _state = state;
+            _settings = _binder is null ? settings : new JsonSerializerSettings(settings) { SerializationBinder = this };
+            IsVerified = _verified.ContainsKey;
         }
-        catch (JsonException failure)
+
+        public Func<Type, bool> IsVerified { get; }
+
+        public string Write(object? state, WrittenTypes written)
         {
-            throw new InvalidOperationException(
-                $"The state {typeof(T)} was not saved, because it could not be read again. {failure.GetBaseException().Message} " +
-                "Mark the type with [GenerateSerializer], or declare the member with that type.");
+            using var text = new StringWriter(CultureInfo.InvariantCulture);
+            var outer = WrittenTypes.Current;
+            WrittenTypes.Current = written;
+            try
+            {
+                var serializer = CreateSerializer();
+                using var writer = new JsonTextWriter(text) { Formatting = serializer.Formatting, CloseOutput = false };
+                serializer.Serialize(writer, state, _state);
+            }
+            finally
+            {
+                WrittenTypes.Current = outer;
+            }
+
+            if (written.HasHiddenMembers)
+            {
+                text.Write(VerifiedMark);
+            }
+
+            return text.ToString();
         }
-    }
 
-    private JsonSerializerSettings SettingsOf(Type state) =>
-        _settingsOfState.GetOrAdd(state, static (state, self) => self.Bind(state), this);
+        public object? Read(string text)
+        {
+            try
+            {
+                return Read(text, CreateSerializer());
+            }
+            catch (Exception) when (text[^1] != VerifiedMark && _settings.ContractResolver is CompleteContracts contracts)
+            {
+                var lenient = CreateSerializer();
+                lenient.Error += (_, error) => error.ErrorContext.Handled |= IsInHiddenMember(error, contracts);
+                return Read(text, lenient);
+            }
+        }
 
-    // An application's own binder decides alone.
-    private JsonSerializerSettings Bind(Type state)
-    {
-        var binder = (_settings.SerializationBinder as RenamedAssemblyBinder)?.Inner ?? _settings.SerializationBinder;
-        return binder?.GetType() == typeof(OrleansJsonSerializationBinder)
-            ? new JsonSerializerSettings(_settings) { SerializationBinder = new DeclaredTypeBinder(state, _settings, _services) }
-            : _settings;
-    }
+        public void Verify(string text, HashSet<Type> doubtful)
+        {
+            try
+            {
+                _ = Read(text, CreateSerializer());
+            }
+            catch (JsonException failure)
+            {
+                throw new InvalidOperationException(
+                    $"The state {_state} was not saved, because it could not be read again. {failure.GetBaseException().Message} " +
+                    "Mark the type with [GenerateSerializer], declare the member with that type, or exclude it with [JsonIgnore].");
+            }
 
-    // Collects the types of one write that the reader might refuse.
-    private sealed class WrittenTypes(DeclaredTypeBinder binder) : ISerializationBinder
-    {
-        public List<Type>? Doubtful { get; private set; }
+            foreach (var type in doubtful)
+            {
+                _verified[type] = true;
+                _binder?.MarkWritable(type);
+            }
+        }
 
-        public Type BindToType(string? assemblyName, string typeName) => binder.BindToType(assemblyName, typeName);
+        public Type BindToType(string? assemblyName, string typeName) => _binder!.BindToType(assemblyName, typeName);
 
         public void BindToName(Type serializedType, out string? assemblyName, out string? typeName)
         {
-            binder.BindToName(serializedType, out assemblyName, out typeName);
-            if (!binder.IsWritable(serializedType) && Doubtful?.Contains(serializedType) != true)
+            _binder!.BindToName(serializedType, out assemblyName, out typeName);
+            if (!_binder.IsWritable(serializedType))
             {
-                (Doubtful ??= []).Add(serializedType);
+                WrittenTypes.Current?.AddDoubtful(serializedType);
             }
+        }
+
+        // An error is offered to each enclosing object, whose member is then the first step of the error's path below it.
+        private static bool IsInHiddenMember(Newtonsoft.Json.Serialization.ErrorEventArgs error, CompleteContracts contracts) =>
+            error.CurrentObject is { } owner && error.ErrorContext.Path.Split('.', '[').Any(name => contracts.IsHidden(owner, name));
+
+        // A serializer numbers the objects of all its writes in one sequence, so it cannot be shared.
+        private JsonSerializer CreateSerializer()
+        {
+            var serializer = JsonSerializer.CreateDefault(_settings);
+            serializer.CheckAdditionalContent = true;
+            return serializer;
+        }
+
+        private object? Read(string text, JsonSerializer serializer)
+        {
+            using var reader = new JsonTextReader(new StringReader(text));
+            return serializer.Deserialize(reader, _state);
         }
     }
 }

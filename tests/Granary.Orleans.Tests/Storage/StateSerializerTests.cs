@@ -11,6 +11,7 @@ using Orleans.Runtime;
 using Orleans.Serialization;
 using Orleans.Serialization.Configuration;
 using Orleans.Storage;
+using static Granary.Orleans.Tests.Storage.EncapsulatedStates;
 using static Granary.Orleans.Tests.Storage.PlainStates;
 
 namespace Granary.Orleans.Tests.Storage;
@@ -74,6 +75,51 @@ public sealed class StateSerializerTests
             Assert.Contains("[GenerateSerializer]", refusal.Message, StringComparison.Ordinal);
             Assert.Throws<JsonSerializationException>(() => Ours.Deserialize<Plain>(OfOrleans.Serialize(state)));
         }
+    }
+
+    [Fact]
+    public void Equal_states_have_equal_texts() => Assert.Equal(Ours.Serialize(UsedUp).ToString(), Ours.Serialize(UsedUp).ToString());
+
+    [Fact]
+    public void Members_without_a_public_setter_are_read()
+    {
+        Assert.Equal("1 owner 7 False a 7 7 7 entry note 7 7 7", RoundTrip(Ours, new Account(7)).Describe());
+        Assert.Equal(0, Money.Zero.Amount);
+    }
+
+    [Fact]
+    public void A_class_with_constructor_parameters_keeps_the_comparer_of_its_collection()
+    {
+        var read = RoundTrip(Ours, new Labeled("a") { Labels = { "Red" } });
+
+        Assert.Equal(("a", true), (read.Name, read.Labels.Contains("RED")));
+    }
+
+    [Fact]
+    public void Initializers_add_nothing_to_a_stored_state_and_a_shared_instance_stays_unchanged()
+    {
+        var state = new Initialized { Roles = ["admin"], Volume = new Setting { Level = 9 } };
+        state.Flags.Clear();
+
+        var read = RoundTrip(Ours, state);
+
+        Assert.Equal(("admin", 0, 9, 1), (string.Join(',', read.Roles), read.Flags.Count, read.Volume.Level, Setting.Default.Level));
+    }
+
+    [Fact]
+    public void A_hidden_member_that_cannot_be_read_is_refused_and_skipped_only_in_the_text_of_an_earlier_release()
+    {
+        var state = Holder.Of(new List<object> { new Stranger() });
+        var refusal = Assert.Throws<InvalidOperationException>(() => Ours.Serialize(state));
+        Assert.Contains("[JsonIgnore]", refusal.Message, StringComparison.Ordinal);
+
+        var earlier = Ours.Deserialize<Holder>(OfOrleans.Serialize(state))!;
+        Assert.Equal((null, 1), (earlier.Content, earlier.Count));
+
+        var renamed = Ours.Serialize(Holder.Of(new Stock())).ToString().Replace(nameof(Stock), "Gone", StringComparison.Ordinal);
+        Assert.Throws<JsonSerializationException>(() => Ours.Deserialize<Holder>(new BinaryData(renamed)));
+        Assert.Throws<JsonSerializationException>(
+            () => Ours.Deserialize<Holder>(OfOrleans.Serialize(new Holder { Anything = new Stranger() })));
     }
 
     [Fact]
