@@ -72,6 +72,14 @@ public sealed class ScanStepTests : IDisposable
     private void MustYield(long revision, long expectedCount, bool areAllLookedAt = true)
     {
         using var view = _replica.View();
+
+        // First, because a completed scan lets the next one jump over the deleted keys.
+        if (areAllLookedAt)
+        {
+            using var cursor = view.Scan(KeyRange.All, revision > 0 ? revision : view.Revision);
+            Assert.Throws<OperationCanceledException>(() => cursor.MoveNext(new CancellationToken(canceled: true)));
+        }
+
         var request = Everything.Clone();
         request.Revision = revision;
         using var evaluation = new RangeEvaluation(request, view);
@@ -83,15 +91,6 @@ public sealed class ScanStepTests : IDisposable
 
         Assert.Equal(expectedCount, evaluation.Response().Count);
         Assert.True(steps >= Keys / EntriesPerStep == areAllLookedAt, $"{Keys} entries were passed over in {steps} steps");
-        if (!areAllLookedAt)
-        {
-            return;
-        }
-
-        using var cancelled = new CancellationTokenSource();
-        cancelled.Cancel();
-        using var cursor = view.Scan(KeyRange.All, revision > 0 ? revision : view.Revision);
-        Assert.Throws<OperationCanceledException>(() => cursor.MoveNext(cancelled.Token));
     }
 
     private void PutAll() => Put("k", Keys);

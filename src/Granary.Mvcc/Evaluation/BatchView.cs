@@ -140,6 +140,8 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
     public KeyCount Counted(KeyRange keys, long revision) =>
         HasChanges && revision == Revision ? new KeyCount(0, [keys]) : committed.Counted(keys, Math.Min(revision, committed.Revision));
 
+    public ByteString StartOfLast(KeyRange keys, long count) => committed.StartOfLast(keys, count);
+
     public void Remember(KeyRange keys, long revision, IReadOnlyList<CountedPart> parts)
     {
         if (!HasChanges || revision != Revision)

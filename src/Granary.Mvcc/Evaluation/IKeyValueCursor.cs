@@ -18,6 +18,9 @@ public interface IKeyValueCursor : IDisposable
     /// <summary>The current key-value's lease; 0 if it has none.</summary>
     long Lease { get; }
 
+    /// <summary>The current key-value's mod revision.</summary>
+    long ModRevision => Read(withValue: false).ModRevision;
+
     /// <summary>The current key-value, with or without its value. The caller must not modify it.</summary>
     KeyValue Read(bool withValue);
 

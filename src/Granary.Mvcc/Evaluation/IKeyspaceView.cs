@@ -54,6 +54,9 @@ public interface IKeyspaceView
     /// <summary>How many keys there are at <paramref name="revision"/>, as far as that is known without a scan.</summary>
     KeyCount Counted(KeyRange keys, long revision) => new(0, [keys]);
 
+    /// <summary>Estimates a key of a range from which on it has at least <paramref name="count"/> keys. The start means unknown.</summary>
+    ByteString StartOfLast(KeyRange keys, long count) => keys.Start;
+
     /// <summary>
     /// Receives the counts from a scan of <paramref name="keys"/> at <paramref name="revision"/>, to cache them for later requests.
     /// </summary>

@@ -22,10 +22,22 @@ public sealed class RangeEvaluation : ISteppedEvaluation
     // The number of key-values to read. Later ones are only counted.
     private readonly long _fetchLimit;
     private readonly bool _readsValues;
+    private readonly bool _hasFilter;
+
+    // Null unless the request asks for the last keys of its range.
+    private readonly RangeTail? _tail;
     private IKeyValueCursor? _cursor;
     private RangeCount? _rest;
     private IBufferWriter<byte>? _message;
     private long _count;
+    private long _fetched;
+
+    // The memory of the key-values that were read, and dropped because others come before them in the response.
+    private long _droppedBytes;
+    private long _heldBytes;
+
+    // Once key-values were dropped from a sort by mod revision, the mod revision of the last one that was kept.
+    private long? _modRevisionBound;
 
     // A step ends once it has read this many bytes, however few entries that is.
     private const long BytesPerStep = 1 << 20;
@@ -35,6 +47,9 @@ public sealed class RangeEvaluation : ISteppedEvaluation
 
     // The memory overhead of a key-value, in addition to its key and value.
     private const int KeyValueBytes = 160;
+
+    // A sort with a limit keeps at least this many key-values beyond it before it drops them, so that it sorts rarely.
+    private const int SortSlack = 64;
 
     /// <exception cref="EtcdException">The revision is compacted or in the future.</exception>
     public RangeEvaluation(RangeRequest request, IKeyspaceView view)
@@ -53,12 +68,20 @@ public sealed class RangeEvaluation : ISteppedEvaluation
         _view = view;
         _revision = request.Revision > 0 ? request.Revision : view.Revision;
         _readsValues = !request.KeysOnly || request.SortTarget == SortTarget.Value;
-        _fetchLimit = request.CountOnly ? 0
-            : request.SortOrder != SortOrder.None || HasFilter(request) || request.Limit <= 0 || request.Limit == long.MaxValue ? long.MaxValue
-            : request.Limit + 1;
+        _hasFilter = HasFilter(request);
+        var hasLimit = request.Limit is > 0 and < long.MaxValue && !request.CountOnly;
+        var isByKey = request.SortTarget == SortTarget.Key;
+        var keys = new KeyRange(request.Key, request.RangeEnd);
+        if (hasLimit && isByKey && request.SortOrder == SortOrder.Descend && !_hasFilter && !keys.IsSingleKey && !keys.IsEmpty)
+        {
+            _tail = new RangeTail(view, keys, _revision, request.Limit);
+        }
+
+        var needsOnlyFirst = isByKey ? request.SortOrder != SortOrder.Descend : request.SortOrder == SortOrder.None && !_hasFilter;
+        _fetchLimit = request.CountOnly ? 0 : hasLimit && (needsOnlyFirst || _tail is not null) ? request.Limit + 1 : long.MaxValue;
     }
 
-    /// <summary>The approximate memory, in bytes, of the key-values read so far.</summary>
+    /// <summary>The most memory, in bytes, that the key-values have taken so far; an approximation.</summary>
     public long Bytes { get; private set; }
 
     /// <summary>The size of a full page of key-values like the first ones; null without a limit, or if that is below a mebibyte.</summary>
@@ -126,7 +149,7 @@ public sealed class RangeEvaluation : ISteppedEvaluation
             if (_view.Find(_request.Key, _revision) is { } keyValue)
             {
                 _count = 1;
-                if (!_request.CountOnly)
+                if (!_request.CountOnly && !IsFilteredOut(keyValue))
                 {
                     Add(keyValue);
                 }
@@ -145,28 +168,31 @@ public sealed class RangeEvaluation : ISteppedEvaluation
             return _rest.Step(ref maxEntries);
         }
 
-        _cursor ??= _view.Scan(keys, _revision);
+        if (_cursor is null && _tail?.Step(ref maxEntries) is false)
+        {
+            return false;
+        }
+
+        _cursor ??= _view.Scan(_tail?.Keys ?? keys, _revision);
         CursorMove move;
-        var enough = Bytes + BytesPerStep;
+        var enough = Bytes + _droppedBytes + BytesPerStep;
+        var surplus = _tail?.Surplus ?? 0;
         while ((move = _cursor.MoveNext(ref maxEntries)) == CursorMove.KeyValue)
         {
-            if (_count++ < _fetchLimit)
+            if (_count++ < surplus)
             {
-                if (_message is null)
-                {
-                    Add(_cursor.Read(_readsValues));
-                }
-                else if (!IsBeyondLimit(_count))
-                {
-                    Bytes += _cursor.WriteTo(_message, _readsValues);
-                }
+                continue;
+            }
 
-                if (Bytes >= enough || (Bytes >= SampleBytes && DetectLargePage()))
+            if (_fetched < _fetchLimit)
+            {
+                Fetch(_cursor);
+                if (Bytes + _droppedBytes >= enough || (Bytes >= SampleBytes && DetectLargePage()))
                 {
                     return false;
                 }
             }
-            else if (_count - _fetchLimit == RangeCount.KeysPerPart / 8)
+            else if (_count - _fetchLimit >= RangeCount.KeysPerPart / 8)
             {
                 // A few keys are fastest to count one by one. For many, the view may have a cached count.
                 _rest = new RangeCount(_view, new KeyRange(KeyRange.Successor(ByteString.CopyFrom(_cursor.Key)), keys.End), _revision);
@@ -180,7 +206,8 @@ public sealed class RangeEvaluation : ISteppedEvaluation
     /// <summary>The response, once all steps are done.</summary>
     public RangeResponse Response()
     {
-        var response = new RangeResponse { Header = new ResponseHeader { Revision = _view.Revision }, Count = _count + (_rest?.Count ?? 0) };
+        var count = _tail?.Total ?? _count + (_rest?.Count ?? 0);
+        var response = new RangeResponse { Header = new ResponseHeader { Revision = _view.Revision }, Count = count };
         if (_request.CountOnly)
         {
             return response;
@@ -192,11 +219,7 @@ public sealed class RangeEvaluation : ISteppedEvaluation
             return response;
         }
 
-        if (HasFilter(_request))
-        {
-            _keyValues.RemoveAll(IsFilteredOut);
-        }
-
+        response.More = _tail is not null && IsBeyondLimit(count);
         Sort();
         var length = _keyValues.Count;
         if (_request.Limit > 0 && length > _request.Limit)
@@ -218,18 +241,67 @@ public sealed class RangeEvaluation : ISteppedEvaluation
     {
         _cursor?.Dispose();
         _rest?.Dispose();
+        _tail?.Dispose();
+    }
+
+    private void Fetch(IKeyValueCursor cursor)
+    {
+        if (_message is not null)
+        {
+            Bytes += IsBeyondLimit(++_fetched) ? 0 : cursor.WriteTo(_message, _readsValues);
+            return;
+        }
+
+        // The mod revision is known without a copy of the key-value.
+        if ((_hasFilter || _modRevisionBound is not null) && IsExcluded(cursor.ModRevision))
+        {
+            return;
+        }
+
+        var keyValue = cursor.Read(_readsValues);
+        if (_hasFilter && IsFilteredOut(keyValue))
+        {
+            return;
+        }
+
+        _fetched++;
+        Add(keyValue);
+        if (_request.Limit > 0 && (_keyValues.Count - SortSlack) / 2 > _request.Limit)
+        {
+            DropBeyondLimit();
+        }
+    }
+
+    // One more than the limit stays, which shows that the response has more.
+    private void DropBeyondLimit()
+    {
+        var kept = (int)_request.Limit + 1;
+        if (_request.SortTarget == SortTarget.Key)
+        {
+            _keyValues.RemoveRange(0, _keyValues.Count - kept);
+        }
+        else
+        {
+            Sort();
+            _keyValues.RemoveRange(kept, _keyValues.Count - kept);
+            _modRevisionBound = _request.SortTarget == SortTarget.Mod ? _keyValues[^1].ModRevision : null;
+        }
+
+        var bytes = _keyValues.Sum(SizeOf);
+        _droppedBytes += _heldBytes - bytes;
+        _heldBytes = bytes;
     }
 
     // It ends the step once, so that the caller can reserve memory and choose the encoding before most of the page is read.
     private bool DetectLargePage()
     {
-        var expected = (long)((double)Bytes * _request.Limit / _count);
+        var expected = (long)((double)Bytes * _request.Limit / _fetched);
         if (LargePageBytes is not null || expected <= BytesPerStep)
         {
             return false;
         }
 
-        // A sort or a filter reads all key-values, whatever the limit is.
+        // A sort reads all key-values, and their sizes can differ from those of the first ones.
         LargePageBytes = _fetchLimit == long.MaxValue ? long.MaxValue : expected;
         return true;
     }
@@ -239,8 +311,11 @@ public sealed class RangeEvaluation : ISteppedEvaluation
     private void Add(KeyValue keyValue)
     {
         _keyValues.Add(keyValue);
-        Bytes += KeyValueBytes + keyValue.Key.Length + keyValue.Value.Length;
+        _heldBytes += SizeOf(keyValue);
+        Bytes = Math.Max(Bytes, _heldBytes);
     }
+
+    private static long SizeOf(KeyValue keyValue) => KeyValueBytes + keyValue.Key.Length + keyValue.Value.Length;
 
     /// <summary>The key-value without its value: the same instance if the value is empty, otherwise a copy.</summary>
     public static KeyValue WithoutValue(KeyValue keyValue) => keyValue.Value.IsEmpty ? keyValue : new KeyValue
@@ -252,9 +327,14 @@ public sealed class RangeEvaluation : ISteppedEvaluation
         Lease = keyValue.Lease,
     };
 
+    // Among equal mod revisions the smaller key comes first, so a later key that only reaches the bound is beyond the limit too.
+    private bool IsExcluded(long modRevision) =>
+        (_request.MaxModRevision != 0 && modRevision > _request.MaxModRevision)
+        || (_request.MinModRevision != 0 && modRevision < _request.MinModRevision)
+        || (_request.SortOrder == SortOrder.Descend ? modRevision <= _modRevisionBound : modRevision >= _modRevisionBound);
+
     private bool IsFilteredOut(KeyValue keyValue) =>
-        (_request.MaxModRevision != 0 && keyValue.ModRevision > _request.MaxModRevision)
-        || (_request.MinModRevision != 0 && keyValue.ModRevision < _request.MinModRevision)
+        IsExcluded(keyValue.ModRevision)
         || (_request.MaxCreateRevision != 0 && keyValue.CreateRevision > _request.MaxCreateRevision)
         || (_request.MinCreateRevision != 0 && keyValue.CreateRevision < _request.MinCreateRevision);
 

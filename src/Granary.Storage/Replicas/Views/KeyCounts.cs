@@ -7,7 +7,8 @@ namespace Granary.Storage.Replicas.Views;
 
 /// <summary>
 /// Caches the key counts of the parts of the keyspace that requests have counted, so that a large range can be counted without a scan. The counts
-/// are updated as keys are created and deleted. The cache is bounded; evicted parts are counted again.
+/// are updated as keys are created and deleted. The cache is bounded; evicted parts are counted again. It keeps the
+/// <see cref="EmptySpans"/> current in the same way.
 /// </summary>
 /// <param name="revision">The revision of the initial state.</param>
 internal sealed class KeyCounts(long revision)
@@ -24,6 +25,7 @@ internal sealed class KeyCounts(long revision)
 
     private readonly Lock _gate = new();
     private readonly KeyChanges _changes = new(revision);
+    private readonly EmptySpans _empty = new();
 
     // Part i has the keys from _starts[i] on, up to where the next begins, and _counts[i] of them at the newest revision.
     private ByteString[] _starts = Beginning;
@@ -54,6 +56,7 @@ internal sealed class KeyCounts(long revision)
         lock (_gate)
         {
             Forget();
+            _empty.Clear();
             _changes.Forget(revision);
         }
     }
@@ -96,6 +99,73 @@ internal sealed class KeyCounts(long revision)
             }
 
             return new KeyCount(count, uncounted);
+        }
+    }
+
+    /// <summary>Returns a key from which on the cached counts of a range add up to <paramref name="count"/>, or its start.</summary>
+    public ByteString StartOfLast(KeyRange keys, long count)
+    {
+        var end = keys.ExclusiveEnd();
+        lock (_gate)
+        {
+            var (first, last) = (PartOf(_starts, keys.Start), LastPartBefore(end));
+            for (var i = BeginsAt(last + 1, end) ? last : last - 1; i > first; i--)
+            {
+                count -= _counts[i] == Unknown ? 0 : _counts[i];
+                if (count <= 0)
+                {
+                    return _starts[i];
+                }
+            }
+
+            return keys.Start;
+        }
+    }
+
+    /// <summary>Returns the first known span that ends after a key, and has no key at a published revision.</summary>
+    public EmptySpan? FindEmpty(ByteString from, long revision)
+    {
+        if (_empty.IsEmpty)
+        {
+            return null;
+        }
+
+        lock (_gate)
+        {
+            if (revision < _changes.Since || _empty.FirstAfter(from) is not { } span)
+            {
+                return null;
+            }
+
+            // The span is empty at the newest revision, so its keys at an earlier one have been deleted since.
+            span = span.Contains(from) ? span with { Start = from } : span;
+            foreach (var (_, key, _) in _changes.After(revision))
+            {
+                span = span.Contains(key) ? span with { End = key } : span;
+            }
+
+            return span.EndsAfter(span.Start) ? span : null;
+        }
+    }
+
+    /// <summary>Caches that a span had no key at a published revision, unless that is too old.</summary>
+    public void RememberEmpty(EmptySpan span, long revision)
+    {
+        lock (_gate)
+        {
+            if (revision < _changes.Since)
+            {
+                return;
+            }
+
+            _empty.Add(span);
+            foreach (var (_, key, difference) in _changes.After(revision))
+            {
+                if (difference > 0 && span.Contains(key))
+                {
+                    _empty.Remove(key);
+                }
+            }
         }
     }
 
@@ -148,6 +218,11 @@ internal sealed class KeyCounts(long revision)
             }
 
             _changes.Add(commit.Revision, effect.KeyValue.Key, difference);
+            if (difference > 0)
+            {
+                _empty.Remove(effect.KeyValue.Key);
+            }
+
             ref var count = ref _counts[PartOf(_starts, effect.KeyValue.Key)];
             if (count != Unknown)
             {

@@ -62,6 +62,8 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
 
     public long Lease => KeyValueCodec.ReadModRevisionAndLease(StoredKeyValue).Lease;
 
+    public long ModRevision => KeyValueCodec.ReadModRevisionAndLease(StoredKeyValue).ModRevision;
+
     public KeyValue Read(bool withValue)
     {
         _decodesValue = withValue;

@@ -172,7 +172,9 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         // At the current revision every current version qualifies, so its mod revision need not be checked.
         if (revision >= Revision)
         {
-            return new LatestCursor(_snapshot, keys, long.MaxValue, State.BulkDeletions);
+            return keys.IsSingleKey || keys.IsEmpty
+                ? new LatestCursor(_snapshot, keys, long.MaxValue, State.BulkDeletions)
+                : new SkippingCursor(this, _counts, keys);
         }
 
         // If the deletions since the revision are known, every other key is found among the current ones, without a scan of history.
@@ -184,6 +186,8 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     // While a bulk deletion is unfinished, it is unknown how many of its keys each part still contains.
     public KeyCount Counted(KeyRange keys, long revision) =>
         State.BulkDeletions.Count > 0 ? new KeyCount(0, [keys]) : _counts.Count(keys, revision);
+
+    public ByteString StartOfLast(KeyRange keys, long count) => _counts.StartOfLast(keys, count);
 
     public void Remember(KeyRange keys, long revision, IReadOnlyList<CountedPart> parts)
     {
