@@ -137,14 +137,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "A subscriber of type {{ $labels.grain_type }} lags by {{ $value | humanizePercentage }} of the retained history."
-          description: "At 100%, a compaction removes its events. Fix its handler, skip the revision with `granary streams skip`, or retain more history."
+          description: "From 100% on, compaction waits for it until the quota needs the space. Fix its handler, or skip the revision with `granary streams skip`."
 
       - alert: GranarySubscriberGap
         expr: increase(granary_subscription_gaps_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: "A compaction has overtaken a subscriber of type {{ $labels.grain_type }}."
-          description: "It may have missed events, unless its error handler reads the keys again."
+          description: "It has missed events. `granary streams` lists it as failing if it cannot reach the current keys."
 
       - alert: GranaryBackupLag
         expr: granary_backup_lag_seconds > granary_backup_interval_seconds + 60
