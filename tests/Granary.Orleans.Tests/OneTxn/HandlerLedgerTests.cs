@@ -26,6 +26,7 @@ public sealed class HandlerLedgerTests(BothServers servers)
         builder.UseOrleans(silo => silo
             .UseGranaryClustering()
             .AddGranaryGrainStorageAsDefault()
+            .AddGranaryGrainStorage("PubSubStore")
             .AddGranaryQueueStreams(GranaryQueueStreams.ProviderName, static queues => queues.QueueCount = 4)
             .Configure<ClusterOptions>(cluster => cluster.ClusterId = cluster.ServiceId = id)
             .ConfigureEndpoints(IPAddress.Loopback, int.Parse(port, CultureInfo.InvariantCulture), gatewayPort: 0));

@@ -7,7 +7,7 @@ using Orleans.Storage;
 
 namespace Granary.Orleans.Queues.Subscribers;
 
-/// <summary>Keeps the queues' explicit subscriptions in the store if the silo's <c>PubSubStore</c> is missing or in memory.</summary>
+/// <summary>Keeps the queues' explicit subscriptions in the store if the silo's <c>PubSubStore</c> is in memory.</summary>
 /// <remarks>
 /// Orleans prefers a grain storage with the stream provider's name, and only its lookup of that gets these services. The storage has the
 /// keys of Granary's own <c>PubSubStore</c>, so the subscriptions stay when the application switches to that.
