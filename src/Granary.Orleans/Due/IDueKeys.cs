@@ -13,7 +13,7 @@ internal interface IDueKeys
     /// <summary>The text of <see cref="TimeText"/> follows it in each key.</summary>
     Bytes Prefix { get; }
 
-    /// <summary>Acts on keys that are due, and deletes them. Several silos may do so concurrently, and again for a key that stays.</summary>
+    /// <summary>Acts on keys that are due, and deletes them. Silos may do so concurrently, and again if a key stays.</summary>
     Task Take(IReadOnlyList<Bytes> keys, CancellationToken cancellationToken);
 }
 

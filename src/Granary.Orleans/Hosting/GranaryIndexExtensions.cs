@@ -36,10 +36,10 @@ public static class GranaryIndexExtensions
         return silo;
     }
 
-    /// <summary>Clears each state of a type, and of its subtypes, when its time has come by the silo's <see cref="TimeProvider"/>.</summary>
+    /// <summary>Clears each state of a type, and of its subtypes, at its time by the silo's <see cref="TimeProvider"/>.</summary>
     /// <remarks>The time is that of the stored state. It is also the index <c>expiry</c>, so it covers the states of any writer.</remarks>
     /// <param name="silo">The silo.</param>
-    /// <param name="expiresAt">Returns the time, which must depend only on the state. With null or the default value, the state stays.</param>
+    /// <param name="expiresAt">Returns the time, which must depend only on the state. With null or the default, it stays.</param>
     /// <exception cref="OrleansConfigurationException">The function reads the clock.</exception>
     public static ISiloBuilder AddGranaryExpiry<TState>(this ISiloBuilder silo, Func<TState, DateTimeOffset?> expiresAt)
     {

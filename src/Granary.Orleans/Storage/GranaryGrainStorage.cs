@@ -44,7 +44,7 @@ internal sealed class GranaryGrainStorage(
         await ReportRead(stateName, grainId, grainState);
     }
 
-    /// <summary>Reads a state as it is stored, even if it has expired. A read for a grain must be followed by <see cref="ReportRead"/>.</summary>
+    /// <summary>Reads a state even if it has expired. A read for a grain must be followed by <see cref="ReportRead"/>.</summary>
     public async Task ReadStored<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
         if (await Read(KeysOf(stateName, grainId).State, cancellationToken) is { } stored)

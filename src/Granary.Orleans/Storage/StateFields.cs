@@ -4,7 +4,7 @@ using Orleans.Core;
 
 namespace Granary.Orleans.Storage;
 
-/// <summary>Finds the states that a grain has in its fields, also that of a <c>Grain&lt;TState&gt;</c>. Orleans does not list them.</summary>
+/// <summary>Finds the states in a grain's fields, also that of a <c>Grain&lt;TState&gt;</c>. Orleans does not list them.</summary>
 internal static class StateFields
 {
     private const BindingFlags Own = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;

@@ -36,8 +36,8 @@ internal sealed partial class AbsentSubscribers(QueueServices services, IService
     }
 
     /// <summary>Whether a class of the stream has joined or left the cluster since the agent has looked.</summary>
-    public bool IsOutdated(AgentStream found) =>
-        Array.Exists(SubscribersIn(Records.Classes), one => one.Subscribes(found.Namespace) && one.IsRunning != found.HasImplicit(one.Type));
+    public bool IsOutdated(AgentStream found) => Array.Exists(
+        SubscribersIn(Records.Classes), one => one.Subscribes(found.Namespace) && one.IsRunning != found.HasImplicit(one.Type));
 
     /// <inheritdoc cref="SubscriberClasses.ObstacleOf"/>
     public string? ObstacleOf(StreamId stream) => _hasImplicit ? Records.Classes.ObstacleOf(stream) : null;

@@ -6,7 +6,7 @@ using Orleans.Streams.Filtering;
 
 namespace Granary.Orleans.Queues.Agent;
 
-/// <summary>Gives an <see cref="IQueueHandler{TItem}"/> its waiting items, in place of the agent's call. It runs in the agent's turns.</summary>
+/// <summary>Gives an <see cref="IQueueHandler{TItem}"/> its waiting items. It runs in the agent's turns.</summary>
 /// <param name="services">The provider's services.</param>
 /// <param name="queue">The number of the agent's queue.</param>
 /// <param name="host">The silo's services.</param>

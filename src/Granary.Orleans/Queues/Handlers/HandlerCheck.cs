@@ -24,6 +24,7 @@ internal sealed class HandlerCheck(IOptions<GrainTypeOptions> grains, GrainTypeR
     private string? ObstacleOf(Type grainClass)
     {
         var rule = rules.Of(grainClass, GrainId.Create(types.GetGrainType(grainClass), "any"));
-        return rule.Obstacle ?? (rule.States == 1 ? null : $"it has {rule.States} states. Give it exactly one, or subscribe with ResumeAsync");
+        return rule.Obstacle
+            ?? (rule.States == 1 ? null : $"it has {rule.States} states. Give it exactly one, or subscribe with ResumeAsync");
     }
 }

@@ -15,7 +15,7 @@ public static class QueueHandlerExtensions
         return await stream.GetAllSubscriptionHandles() is [var subscribed, ..] ? subscribed : await stream.SubscribeAsync(Refuse);
 
         // Granary's queues call the handler instead.
-        Task Refuse(T item, StreamSequenceToken? token) =>
-            throw new InvalidOperationException($"'{stream.ProviderName}' is not one of Granary's queue streams, which an IQueueHandler needs.");
+        Task Refuse(T item, StreamSequenceToken? token) => throw new InvalidOperationException(
+            $"'{stream.ProviderName}' is not one of Granary's queue streams, which an IQueueHandler needs.");
     }
 }

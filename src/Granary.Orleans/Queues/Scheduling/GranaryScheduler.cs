@@ -20,7 +20,7 @@ public sealed class GranaryScheduler
     /// <param name="stream">A stream of Granary's queues.</param>
     /// <param name="item">The item, as it is now.</param>
     /// <param name="dueAt">The time. If it has passed, the item is published immediately.</param>
-    /// <param name="id">Up to 256 characters, by which the item can be canceled. It replaces the stream's waiting item with this ID.</param>
+    /// <param name="id">Up to 256 characters, by which it can be canceled. It replaces the stream's waiting item with this ID.</param>
     /// <param name="cancellationToken">A token that cancels the call, which may still take effect.</param>
     /// <exception cref="ArgumentException">The stream is not a queue stream of Granary, or the item or the ID is not valid.</exception>
     /// <exception cref="GranaryException">The store has failed. With an ID, the call can be repeated until the item is due.</exception>

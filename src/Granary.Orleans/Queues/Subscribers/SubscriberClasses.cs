@@ -5,7 +5,7 @@ using Orleans.Streams;
 
 namespace Granary.Orleans.Queues.Subscribers;
 
-/// <summary>The grain classes with implicit subscriptions at one moment: those that silos have, and those that only the store has.</summary>
+/// <summary>The grain classes with implicit subscriptions at one moment: those of the silos, and the stored ones.</summary>
 internal sealed class SubscriberClasses
 {
     private readonly Dictionary<GrainType, SubscriberRecord> _stored;
@@ -33,7 +33,8 @@ internal sealed class SubscriberClasses
     /// <summary>The names of all known grain classes, also of those without an implicit subscription.</summary>
     public HashSet<string> Names { get; }
 
-    public bool IsOf(Dictionary<GrainType, SubscriberRecord> stored, ClusterManifest manifest) => stored == _stored && manifest == _manifest;
+    public bool IsOf(Dictionary<GrainType, SubscriberRecord> stored, ClusterManifest manifest) =>
+        stored == _stored && manifest == _manifest;
 
     public bool IsAbsent(GrainType type) => Array.Exists(All, one => one.Type == type && !one.IsRunning);
 
