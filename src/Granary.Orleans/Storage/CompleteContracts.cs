@@ -1,4 +1,6 @@
 using System.Collections;
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Runtime.Serialization;
@@ -14,6 +16,12 @@ namespace Granary.Orleans.Storage;
 /// </remarks>
 internal class CompleteContracts : DefaultContractResolver
 {
+    private static readonly Type[] Stacks =
+        [typeof(Stack<>), typeof(ConcurrentStack<>), typeof(ImmutableStack<>), typeof(IImmutableStack<>)];
+
+    private static readonly MethodInfo CreateStackOf =
+        typeof(CompleteContracts).GetMethod(nameof(CreateStack), BindingFlags.NonPublic | BindingFlags.Static)!;
+
     /// <summary>Whether Json.NET's own contract does not read a member of an object.</summary>
     public bool IsHidden(object owner, string name) =>
         ResolveContract(owner.GetType()) is JsonObjectContract contract
@@ -25,6 +33,14 @@ internal class CompleteContracts : DefaultContractResolver
         if (contract is JsonArrayContract or JsonDictionaryContract && !objectType.IsArray)
         {
             contract.OnDeserializingCallbacks.Insert(0, RemoveInitialItems);
+        }
+
+        if (contract is JsonArrayContract { CollectionItemType: { } item } array && objectType.IsGenericType
+            && Stacks.Contains(objectType.GetGenericTypeDefinition()))
+        {
+            var create = CreateStackOf.MakeGenericMethod(item).CreateDelegate<Func<Type, object, object>>();
+            array.OverrideCreator = arguments => create(objectType, arguments[0]!);
+            array.HasParameterizedCreator = true;
         }
 
         var lacksCreator = contract is JsonObjectContract { DefaultCreator: null, OverrideCreator: null, CreatorParameters.Count: 0 };
@@ -62,6 +78,15 @@ internal class CompleteContracts : DefaultContractResolver
         }
 
         return property;
+    }
+
+    // Json.NET writes a stack from its top, and would push the items in that order.
+    private static object CreateStack<T>(Type stack, object written)
+    {
+        var items = ((IEnumerable<T>)written).Reverse();
+        return stack.IsAssignableTo(typeof(IImmutableStack<T>))
+            ? ImmutableStack.CreateRange(items)
+            : Activator.CreateInstance(stack, items)!;
     }
 
     // The collection is kept, because it may have a comparer.

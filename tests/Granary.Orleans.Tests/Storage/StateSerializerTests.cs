@@ -81,6 +81,14 @@ public sealed class StateSerializerTests
     public void Equal_states_have_equal_texts() => Assert.Equal(Ours.Serialize(UsedUp).ToString(), Ours.Serialize(UsedUp).ToString());
 
     [Fact]
+    public void A_stack_keeps_its_order()
+    {
+        Assert.Equal([2, 1], RoundTrip(Ours, new Stack<int>([1, 2])).ToList());
+        Assert.Equal([2, 1], RoundTrip(Ours, new System.Collections.Concurrent.ConcurrentStack<int>([1, 2])).ToList());
+        Assert.Equal([2, 1], RoundTrip(Ours, System.Collections.Immutable.ImmutableStack.Create(1, 2)).ToList());
+    }
+
+    [Fact]
     public void Members_without_a_public_setter_are_read()
     {
         Assert.Equal("1 owner 7 False a 7 7 7 entry note 7 7 7", RoundTrip(Ours, new Account(7)).Describe());
