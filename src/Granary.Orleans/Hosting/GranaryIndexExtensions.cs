@@ -41,13 +41,19 @@ public static class GranaryIndexExtensions
     /// <param name="silo">The silo.</param>
     /// <param name="expiresAt">Returns the time, which must depend only on the state. With null or the default, it stays.</param>
     /// <exception cref="OrleansConfigurationException">The function reads the clock.</exception>
-    public static ISiloBuilder AddGranaryExpiry<TState>(this ISiloBuilder silo, Func<TState, DateTimeOffset?> expiresAt)
+    public static ISiloBuilder AddGranaryExpiry<TState>(this ISiloBuilder silo, Func<TState, DateTimeOffset?> expiresAt) =>
+        AddExpiry(silo, StateExpiry.Of(expiresAt));
+
+    /// <inheritdoc cref="AddGranaryExpiry{TState}(ISiloBuilder, Func{TState, DateTimeOffset?})"/>
+    /// <remarks>A write of a state whose time has <see cref="DateTimeKind.Unspecified"/> is refused.</remarks>
+    public static ISiloBuilder AddGranaryExpiry<TState>(this ISiloBuilder silo, Func<TState, DateTime?> expiresAt) =>
+        AddExpiry(silo, StateExpiry.Of(expiresAt));
+
+    private static ISiloBuilder AddExpiry(ISiloBuilder silo, StateExpiry expiry)
     {
         ArgumentNullException.ThrowIfNull(silo);
-        ArgumentNullException.ThrowIfNull(expiresAt);
-        var index = StateExpiry.IndexOf(expiresAt);
-        Add(silo.Services, index);
-        ExpiryExtension.AddTo(silo.Services, new StateExpiry(index));
+        Add(silo.Services, expiry.Index);
+        ExpiryExtension.AddTo(silo.Services, expiry);
         return silo;
     }
 

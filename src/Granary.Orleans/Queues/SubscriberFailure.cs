@@ -17,7 +17,8 @@ internal static class SubscriberFailure
     {
         var failure = new OrleansException(
             $"{subscriber} has not resumed its subscription to {stream}. Call ResumeAsync at each activation, implement " +
-            "IStreamSubscriptionObserver, or unsubscribe. To drop such items, set GranaryQueueOptions.DropItemsIfNotResumed.");
+            "IQueueHandler or IStreamSubscriptionObserver, or unsubscribe. To drop such items, set " +
+            "GranaryQueueOptions.DropItemsIfNotResumed.");
         failure.Data[NotResumedKey] = true;
         return failure;
     }

@@ -273,7 +273,8 @@ internal sealed class GranaryGrainStorage(
         if (!replaced.HasSucceeded)
         {
             var stored = replaced.Results[0].Range!.KeyValues is [var state] ? ETags.Of(state.ModRevision) : null;
-            throw new InconsistentStateException($"The state of {keys.State} was changed by another writer.", stored, etag);
+            var cause = stored is null && etag is not null ? "has expired, or was cleared" : "was changed";
+            throw new InconsistentStateException($"The state of {keys.State} {cause} by another writer.", stored, etag);
         }
 
         return replaced.Revision;

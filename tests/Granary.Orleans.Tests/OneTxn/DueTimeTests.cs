@@ -135,6 +135,22 @@ public sealed class DueTimeTests(BothServers servers)
         await deactivated!.WaitAsync(Generous, Cancellation);
     }
 
+    [Fact]
+    public async Task A_time_without_a_zone_clears_nothing_and_is_refused_in_a_write()
+    {
+        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
+        await AddSilo(cluster, static silo => silo.AddGranaryExpiry<Account>(static account => new DateTime(account.Age + 1, 1, 1)));
+        await cluster.Edit("a", new Account { Age = 2000 });
+
+        await cluster.In("a", static async grain =>
+        {
+            Assert.Equal(2000, grain.State.State.Age);
+            var refusal = await Assert.ThrowsAsync<OrleansException>(grain.State.WriteStateAsync);
+            Assert.Contains("DateTime.SpecifyKind", refusal.Message, StringComparison.Ordinal);
+        });
+        await cluster.Save("a", new Account());
+    }
+
     private static DateTimeOffset Day(int day) => Start.AddDays(day);
 
     private static string DuePrefix(QueueCluster cluster) => cluster.IndexPrefix.Replace("indexes", "due", StringComparison.Ordinal);

@@ -122,7 +122,7 @@ public sealed class FailedCallTests(BothServers servers) : IAsyncLifetime
             return grain.State.WriteStateAsync();
         });
 
-        var process = await handled.Task;
+        var process = await handled.Task.WaitAsync(Generous, TestContext.Current.CancellationToken);
         Assert.Equal("blue, ä=1", process?.GetBaggageItem("tenant"));
         Assert.Equal((root.SpanId, (await sent.Task).SpanId), ((await sent.Task).ParentSpanId, process!.ParentSpanId));
     }

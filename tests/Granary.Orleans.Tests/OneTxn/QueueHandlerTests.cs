@@ -69,17 +69,11 @@ public sealed class QueueHandlerTests(BothServers servers)
     [Fact]
     public async Task An_item_that_is_delivered_again_after_a_clear_has_no_effect()
     {
-        await using var cluster = await Start();
-        var responses = 0;
-
-        // Each response is lost once, as if the queue had moved.
-        await cluster.Redeploy(silo => silo.AddOutgoingGrainCallFilter(async call =>
+        // As if the queue's previous silo were still delivering.
+        await using var cluster = await Start(silo: static silo => silo.AddIncomingGrainCallFilter(async call =>
         {
             await call.Invoke();
-            if (call.MethodName == "Handle" && Interlocked.Increment(ref responses) % 2 == 1)
-            {
-                throw new TimeoutException();
-            }
+            await (call.MethodName == "Handle" ? call.Invoke() : Task.CompletedTask);
         }));
         var stream = cluster.Stream<object>("a", TillGrain.Namespace);
         await stream.OnNextBatchAsync([7, "", 8, "named", ""]);

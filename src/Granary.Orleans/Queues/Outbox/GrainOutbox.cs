@@ -93,7 +93,7 @@ internal sealed partial class GrainOutbox : GranaryOutbox
         {
             throw new InvalidOperationException(
                 $"{_grain!.GrainId} is in the middle of a call that uses its outbox, so an interleaving call or timer cannot write. " +
-                "Remove [AlwaysInterleave] from the method, or Interleave from the timer.");
+                "Remove [AlwaysInterleave] from the method, Interleave from the timer, or AllowCallChainReentrancy from the call.");
         }
     }
 
@@ -103,9 +103,10 @@ internal sealed partial class GrainOutbox : GranaryOutbox
     {
         if (Txn is not null || (Items.All.Any(static item => item.State is null) && Rule.States == 1))
         {
-            var failure = new InvalidOperationException(
-                $"{_grain!.GrainId} has read its state in an IQueueHandler, or between staging an item and writing. Read it first, or " +
-                "call GranaryOutbox.Clear to discard the items with the changes.");
+            var failure = new InvalidOperationException(Txn is not null
+                ? $"{_grain!.GrainId} has read its state in an IQueueHandler, which would undo earlier items. Throw to discard a change."
+                : $"{_grain!.GrainId} has read its state between staging an item and writing. Read it first, or call " +
+                    "GranaryOutbox.Clear to discard the items with the changes.");
             Abandon(failure);
             throw failure;
         }

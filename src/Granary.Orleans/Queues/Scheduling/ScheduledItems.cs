@@ -124,6 +124,11 @@ internal sealed record DueTime(DateTimeOffset? Time, string? Id)
     private static string Checked(string id)
     {
         ArgumentException.ThrowIfNullOrEmpty(id);
+        if (Uri.UnescapeDataString(Uri.EscapeDataString(id)) != id)
+        {
+            throw new ArgumentException("The ID of a scheduled item has an unpaired surrogate. Use valid text.", nameof(id));
+        }
+
         return id.Length <= MaxIdLength ? id : throw new ArgumentException(
             $"The ID of a scheduled item may have {MaxIdLength} characters, but this one has {id.Length}.", nameof(id));
     }
