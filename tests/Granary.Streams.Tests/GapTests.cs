@@ -3,6 +3,7 @@ using Granary.Protos;
 using Granary.Protos.Admin;
 using Granary.Streams.Delivery;
 using Granary.TestSupport;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
 
 namespace Granary.Streams.Tests;
@@ -41,6 +42,21 @@ public abstract class GapTests(Product? separate) : SiloTest(separate)
         });
 
         await Recorder.Until("the copy is current", () => Copy == "a/1=new jobs/ann=new");
+    }
+
+    [Fact]
+    public async Task A_service_without_an_error_handler_does_not_pass_the_gap()
+    {
+        await Start();
+        var lost = Store.Put("a/1");
+        Store.Put("a/2");
+        Store.Compact(Store.Put("a/3"));
+        var streams = Cluster.Silos[0].ServiceProvider.GetRequiredService<IClusterClient>().GetStreamProvider(CommitStream.ProviderName);
+
+        await streams.GetStream<Commit>(CommitStream.OfPrefix("a/")).SubscribeAsync(OnCommit, new RevisionToken(lost));
+
+        await Recorder.Until("it fails or goes on", () => Warnings.CountOf("Cannot deliver stream") > 0 || !_copy.IsEmpty);
+        Assert.Empty(_copy);
     }
 
     [Fact]

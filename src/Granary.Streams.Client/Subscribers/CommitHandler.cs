@@ -20,8 +20,8 @@ internal sealed class CommitHandler
     public IAsyncBatchObserver<Commit>? BatchObserver => _batch;
 
     /// <summary>False if the application has passed only a delegate for commits, so that Orleans' default ignores each error.</summary>
-    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Only an application's silo asks, and that is not trimmed.")]
-    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Only an application's silo asks, and that is not trimmed.")]
+    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Only an Orleans application asks, and that is not trimmed.")]
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Only an Orleans application asks, and that is not trimmed.")]
     public bool HasErrorHandler
     {
         get

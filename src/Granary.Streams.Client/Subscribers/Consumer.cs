@@ -35,6 +35,13 @@ internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHan
             cancellationToken.ThrowIfCancellationRequested();
             var attempt = i == 0 ? batch.Failures + 1 : 1;
             Repair = null;
+            if (item.Commit is null && gaps is null && !Handler.HasErrorHandler)
+            {
+                throw new InvalidOperationException(
+                    "A compaction or a restore has removed events, and the subscription has no error handler, so it cannot continue. "
+                    + "Pass one that reads the keys again to SubscribeAsync.");
+            }
+
             var next = await Handler.Handle(new ArraySegment<StreamItem>(batch.Items)[i..], new DeliverySpans(grain, stream), attempt);
 
             // The error handler may have resumed with a token, or unsubscribed.
