@@ -18,7 +18,9 @@ public sealed record Manifest(IReadOnlyList<BackupObject> Bases, BackupObject Ne
     private const int MaxRecentBases = 100;
     private const int MaxBytes = 64 << 10;
 
-    public static string NameOf(ulong clusterId, ulong leaderId) => $"{BackupObject.FolderOf(clusterId)}{Folder}{leaderId:x16}";
+    public static string FolderOf(ulong clusterId) => $"{BackupObject.FolderOf(clusterId)}{Folder}";
+
+    public static string NameOf(ulong clusterId, ulong leaderId) => $"{FolderOf(clusterId)}{leaderId:x16}";
 
     /// <summary>Returns the IDs in a manifest's name; null for any other name.</summary>
     public static (ulong ClusterId, ulong LeaderId)? ParseName(string name) =>

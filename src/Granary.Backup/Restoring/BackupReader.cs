@@ -59,6 +59,14 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
     public IReadOnlyList<ulong> ListLeaders(CancellationToken cancellationToken) =>
         [.. Catalog.List(_target, "", cancellationToken).Objects.Select(static one => one.LeaderId).Distinct().Order()];
 
+    /// <summary>Returns the most recent object that the manifests of a cluster name, or null. It lists no other object.</summary>
+    public BackupObject? LastUploadOf(ulong clusterId, CancellationToken cancellationToken)
+    {
+        var names = Catalog.List(_target, Manifest.FolderOf(clusterId), cancellationToken).Manifests;
+        var manifests = names.Select(name => Catalog.ReadManifest(_target, name, problems: [], cancellationToken)).OfType<Manifest>();
+        return manifests.Select(static manifest => manifest.Newest).MaxBy(static newest => newest.Time);
+    }
+
     /// <summary>Lists the histories of all clusters, and the manifests that are damaged.</summary>
     /// <exception cref="BackupException">The location holds no backup.</exception>
     public (IReadOnlyList<History> Histories, IReadOnlyList<BackupProblem> Problems) List(CancellationToken cancellationToken)

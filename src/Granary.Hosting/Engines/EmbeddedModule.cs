@@ -24,6 +24,7 @@ internal sealed class EmbeddedModule(ServerContext server, PeerNetwork network) 
 
         var disk = Server.LockReplica(resources, directory, cancellationToken);
         var (replica, records) = await EmbeddedLog.Replay(Server, resources, disk, cancellationToken);
+        await OutdatedDisk.Check(Server, replica, directory.Path, cancellationToken);
         var logOptions = LogOptions with { Capacity = disk.Capacity, ClusterVersion = () => EmbeddedLog.VersionOf(Options, replica) };
         var commits = resources.Add(CommitLog.Open(records, replica, logOptions, Loggers.CreateLogger<CommitLog>()));
         var log = new StandaloneLog(commits);

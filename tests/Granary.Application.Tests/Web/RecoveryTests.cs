@@ -52,6 +52,24 @@ public sealed class RecoveryTests : BackedUpTest
     }
 
     [Fact]
+    public async Task A_disk_that_is_older_than_its_backup_is_refused_until_the_backup_is_elsewhere()
+    {
+        string[] current = ["Granary:DataDir=current", .. WithBackup];
+        await Stop(await Start(current));
+        Microsoft.VisualBasic.FileIO.FileSystem.CopyDirectory(Path.Combine(ContentRoot, "current"), Path.Combine(ContentRoot, "old"));
+        var original = await Start(current);
+        await Ship(original, "1");
+        await AwaitBackup(original);
+        await Stop(original);
+
+        var refusal = await Assert.ThrowsAnyAsync<Exception>(() => Start(["Granary:DataDir=old", .. WithBackup]));
+
+        Assert.Contains("is an older copy", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("set Granary:RestoreTo to latest", refusal.Message, StringComparison.Ordinal);
+        await Start("Granary:DataDir=old", $"Granary:BackupUrl={BackupDirectory}-of-old");
+    }
+
+    [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_forced_recovery_raises_the_revision_once()
     {
