@@ -10,6 +10,7 @@ public static class RestartWrites
     private const long MembershipBytes = 8 << 20;
     private const long OtherBytes = 4 << 20;
     private const long DeadLetterBytes = 2 << 20;
+    private const long LeaseBytes = 1 << 20;
 
     /// <summary>How much such requests may write to a full store or a full disk; 0 if the request writes anything else.</summary>
     public static long ReserveFor(IMessage? request) => request switch
@@ -19,6 +20,9 @@ public static class RestartWrites
         RequestOp { RequestPut: { } put } => ReserveFor(put),
         RequestOp { RequestTxn: { } txn } => ReserveFor(txn),
         RequestOp => MembershipBytes,
+
+        // A start that moves the application to another database takes a lock.
+        LeaseGrantRequest => LeaseBytes,
         _ => 0,
     };
 
