@@ -37,8 +37,13 @@ internal sealed class DeclaredStates(GrainClassMap classes, IServiceProvider ser
             return [new DeclaredState(storage, grainClass.Name, subscriptions)];
         }
 
-        return _ofType.GetOrAdd(grain.Type, _ => [.. Inherited(grainClass).Concat(Injected(grainClass))]);
+        return _ofType.GetOrAdd(grain.Type, _ => Of(grainClass));
     }
+
+    /// <summary>Also takes a generic class without its arguments. The storage of Orleans' stream registry depends on the grain.</summary>
+    public DeclaredState[] Of(Type grainClass) => grainClass.FullName == OrleansInternals.PubSubGrainClass
+        ? [new DeclaredState(ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME, grainClass.Name, typeof(object))]
+        : [.. Inherited(grainClass).Concat(Injected(grainClass))];
 
     private static IEnumerable<DeclaredState> Injected(Type grainClass)
     {
