@@ -25,11 +25,7 @@ internal sealed partial class IndexReader(
     /// <exception cref="IndexNotReadyException">The index may be incomplete.</exception>
     public async Task<IndexRead> Read(StateIndex index, KeyRange range, RangeOptions options, CancellationToken cancellationToken)
     {
-        if (!await states.AreAllHere(cancellationToken))
-        {
-            throw new IndexNotReadyException($"The {index} is not ready, because {IMoveStatus.Reason}");
-        }
-
+        await RequireAllStates(index, cancellationToken);
         return (await Read(index, range, options, claimant: null, cancellationToken))!;
     }
 
@@ -37,6 +33,7 @@ internal sealed partial class IndexReader(
     /// <exception cref="IndexNotReadyException">Another state may have the value, although the index does not show it.</exception>
     public async Task<IEnumerable<Bytes>> SuspectedHolders(StateIndex index, string value, Bytes claimant, CancellationToken token)
     {
+        await RequireAllStates(index, token);
         var read = await Read(index, KeyRange.Prefix(keys.Entries(index, value)), CountOnly, claimant, token);
         return (read?.Suspects ?? []).Select(entry => keys.Parse(index, entry).State).Where(state => state != claimant);
     }
@@ -44,7 +41,7 @@ internal sealed partial class IndexReader(
     public async Task<IndexStatus> StatusOf(StateIndex index, CancellationToken cancellationToken)
     {
         var (record, obstacle, _) = await Inspect(index, cancellationToken);
-        obstacle = await states.AreAllHere(cancellationToken) ? obstacle : $"is not ready, because {IMoveStatus.Reason}";
+        obstacle = await states.MoveObstacle(cancellationToken) is { } move ? $"is not ready, because {move}" : obstacle;
         var duplicates = record.ModRevision > 0 ? await entries.Duplicates(index, cancellationToken) : [];
         var description = obstacle ?? (duplicates is [] ? "is complete." : "is complete, but several states have the same value.");
         return new IndexStatus(obstacle is null, $"The {index} {description}", duplicates);
@@ -80,6 +77,14 @@ internal sealed partial class IndexReader(
     private static partial void LogDistrusted(ILogger logger, StateIndex index, GrainId? grain);
 
     private static bool IsBlocked(StateIndex index, IndexRecord record) => (record.Error ?? index.Changes.Rejection) is not null;
+
+    private async ValueTask RequireAllStates(StateIndex index, CancellationToken cancellationToken)
+    {
+        if (await states.MoveObstacle(cancellationToken) is { } move)
+        {
+            throw new IndexNotReadyException($"The {index} is not ready, because {move}");
+        }
+    }
 
     // Returns null for a claim during the first build.
     private async Task<IndexRead?> Read(

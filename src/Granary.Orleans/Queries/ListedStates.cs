@@ -11,9 +11,9 @@ internal sealed class ListedStates<TState>(IGranaryClient client, StoredStates s
     public async IAsyncEnumerable<SourceItem<TState>> Read(
         KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)
     {
-        if (!await states.AreAllHere(token))
+        if (await states.MoveObstacle(token) is { } move)
         {
-            throw new IndexNotReadyException($"The list would be incomplete, because {IMoveStatus.Reason}");
+            throw new IndexNotReadyException($"The list would be incomplete, because {move}");
         }
 
         var page = await client.RangeAsync(range, read.Options, token);

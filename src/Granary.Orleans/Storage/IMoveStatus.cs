@@ -3,7 +3,6 @@ namespace Granary.Orleans.Storage;
 /// <summary>A service of a silo that moves in from another provider.</summary>
 internal interface IMoveStatus
 {
-    const string Reason = "states may still be in the old provider. Move them all, and call GranaryMove.FinishAsync.";
-
-    Task<bool> IsFinished(CancellationToken cancellationToken);
+    /// <summary>Returns why Granary may lack states, in words that follow "because"; null once the move is finished.</summary>
+    ValueTask<string?> Obstacle(CancellationToken cancellationToken);
 }

@@ -17,9 +17,9 @@ internal sealed class StoredStates(
     private readonly string _prefix = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId);
     private readonly ConcurrentDictionary<string, GranaryGrainStorage> _readers = new();
 
-    /// <summary>Whether no state may still be in the provider from which the application is moving.</summary>
-    public async ValueTask<bool> AreAllHere(CancellationToken cancellationToken) =>
-        services.GetService<IMoveStatus>() is not { } move || await move.IsFinished(cancellationToken);
+    /// <inheritdoc cref="IMoveStatus.Obstacle"/>
+    public ValueTask<string?> MoveObstacle(CancellationToken cancellationToken) =>
+        services.GetService<IMoveStatus>()?.Obstacle(cancellationToken) ?? default;
 
     /// <summary>The application may wrap the provider, or replace it with one of Orleans' own by a later registration.</summary>
     public bool IsInGranary(string storage) => services.GetServices<GranaryStorageName>().Contains(new GranaryStorageName(storage))
