@@ -2,6 +2,7 @@ using Granary.Client;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Startup;
 using Granary.Orleans;
+using Granary.Orleans.Moving;
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Server.KeyStreams;
 using Granary.Orleans.Server.Relay;
@@ -51,6 +52,10 @@ public static class GranarySiloExtensions
         SiloEndpoints.AddTo(services);
         SiloAdmission.AddTo(services);
         ServiceIdCheck.AddTo(services);
+        PlainStart.AddTo(services);
+        services.AddSingleton(static provider => provider.GetRequiredService<Deployment>().Server is { } server
+            ? new ConfiguredQuota(server.QuotaBackendBytes, server.IsQuotaFromDisk)
+            : ConfiguredQuota.OfRemoteStore);
         SharedStoreCheck.AddTo(services);
         Rehearsal.AddTo(services);
         SiloExit.AddTo(services);

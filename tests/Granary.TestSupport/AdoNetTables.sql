@@ -19,15 +19,17 @@ CREATE TABLE silos (
     iamalivetime timestamptz NOT NULL,
     PRIMARY KEY (cluster, address, port, generation));
 
-CREATE TABLE states (
-    service text NOT NULL,
-    type text NOT NULL,
-    n0 bigint NOT NULL,
-    n1 bigint NOT NULL,
-    extension text NOT NULL,
-    version int NOT NULL,
-    payload bytea,
-    PRIMARY KEY (service, type, n0, n1, extension));
+-- A move lists this table, so it has the names of Orleans' own scripts.
+CREATE TABLE OrleansStorage (
+    ServiceId text NOT NULL,
+    GrainTypeString text NOT NULL,
+    GrainIdN0 bigint NOT NULL,
+    GrainIdN1 bigint NOT NULL,
+    GrainIdExtensionString text NOT NULL,
+    Version int NOT NULL,
+    PayloadBinary bytea,
+    ModifiedOn timestamp NOT NULL DEFAULT now(),
+    PRIMARY KEY (ServiceId, GrainTypeString, GrainIdN0, GrainIdN1, GrainIdExtensionString));
 
 CREATE TABLE reminders (
     service text NOT NULL,
@@ -105,38 +107,39 @@ $$),
 $$),
 
 ('ReadFromStorageKey', $$
-    SELECT payload AS PayloadBinary, version FROM states
-    WHERE service = @ServiceId AND type = @GrainTypeString AND n0 = @GrainIdN0 AND n1 = @GrainIdN1 AND extension = coalesce(@GrainIdExtensionString::text, '')
+    SELECT PayloadBinary, Version FROM OrleansStorage
+    WHERE ServiceId = @ServiceId AND GrainTypeString = @GrainTypeString AND GrainIdN0 = @GrainIdN0 AND GrainIdN1 = @GrainIdN1
+        AND GrainIdExtensionString = coalesce(@GrainIdExtensionString::text, '')
 $$),
 
--- No row is the answer to who has not seen the newest.
+-- A writer with an outdated version gets no row.
 ('WriteToStorageKey', $$
     WITH changed AS (
-        UPDATE states SET version = version + 1, payload = @PayloadBinary
-        WHERE service = @ServiceId AND type = @GrainTypeString AND n0 = @GrainIdN0 AND n1 = @GrainIdN1
-            AND extension = coalesce(@GrainIdExtensionString::text, '') AND version = @GrainStateVersion::int
-        RETURNING version),
+        UPDATE OrleansStorage SET Version = Version + 1, PayloadBinary = @PayloadBinary, ModifiedOn = now()
+        WHERE ServiceId = @ServiceId AND GrainTypeString = @GrainTypeString AND GrainIdN0 = @GrainIdN0 AND GrainIdN1 = @GrainIdN1
+            AND GrainIdExtensionString = coalesce(@GrainIdExtensionString::text, '') AND Version = @GrainStateVersion::int
+        RETURNING Version),
     added AS (
-        INSERT INTO states
+        INSERT INTO OrleansStorage
         SELECT @ServiceId, @GrainTypeString, @GrainIdN0, @GrainIdN1, coalesce(@GrainIdExtensionString::text, ''), 1, @PayloadBinary
         WHERE @GrainStateVersion::int IS NULL
         ON CONFLICT DO NOTHING
-        RETURNING version)
-    SELECT version AS NewGrainStateVersion FROM changed UNION ALL SELECT version FROM added
+        RETURNING Version)
+    SELECT Version AS NewGrainStateVersion FROM changed UNION ALL SELECT Version FROM added
 $$),
 
 ('ClearStorageKey', $$
-    UPDATE states SET version = version + 1, payload = NULL
-    WHERE service = @ServiceId AND type = @GrainTypeString AND n0 = @GrainIdN0 AND n1 = @GrainIdN1
-        AND extension = coalesce(@GrainIdExtensionString::text, '') AND version = @GrainStateVersion::int
-    RETURNING version
+    UPDATE OrleansStorage SET Version = Version + 1, PayloadBinary = NULL
+    WHERE ServiceId = @ServiceId AND GrainTypeString = @GrainTypeString AND GrainIdN0 = @GrainIdN0 AND GrainIdN1 = @GrainIdN1
+        AND GrainIdExtensionString = coalesce(@GrainIdExtensionString::text, '') AND Version = @GrainStateVersion::int
+    RETURNING Version
 $$),
 
 ('DeleteStorageKey', $$
-    DELETE FROM states
-    WHERE service = @ServiceId AND type = @GrainTypeString AND n0 = @GrainIdN0 AND n1 = @GrainIdN1
-        AND extension = coalesce(@GrainIdExtensionString::text, '') AND version = @GrainStateVersion::int
-    RETURNING version + 1
+    DELETE FROM OrleansStorage
+    WHERE ServiceId = @ServiceId AND GrainTypeString = @GrainTypeString AND GrainIdN0 = @GrainIdN0 AND GrainIdN1 = @GrainIdN1
+        AND GrainIdExtensionString = coalesce(@GrainIdExtensionString::text, '') AND Version = @GrainStateVersion::int
+    RETURNING Version + 1
 $$),
 
 ('ReadReminderRowsKey', $$

@@ -5,6 +5,7 @@ using Granary.Orleans;
 using Granary.Orleans.Clustering;
 using Granary.Orleans.Directories;
 using Granary.Orleans.Leases;
+using Granary.Orleans.Moving;
 using Granary.Orleans.Reminders;
 using Granary.Orleans.Storage;
 using Granary.Orleans.Streams;
@@ -49,6 +50,7 @@ public static class GranaryHostingExtensions
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
         builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>());
         ForeignSilos.AddTo(builder.Services);
+        PlainStart.AddTo(builder.Services);
         ApplicationSecret.AddTo(builder.Services);
         return builder;
     }
@@ -88,6 +90,7 @@ public static class GranaryHostingExtensions
             services.GetRequiredService<StoreFaultLog>(),
             services.GetServices<IStateExtension>()));
         GrainStates.AddTo(builder.Services);
+        PlainStart.AddTo(builder.Services);
         return builder;
     }
 
@@ -99,6 +102,7 @@ public static class GranaryHostingExtensions
         builder.AddReminders();
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IReminderTable, GranaryReminderTable>();
+        PlainStart.AddTo(builder.Services);
         return builder;
     }
 

@@ -29,8 +29,8 @@ public static class GranaryMoveExtensions
     }
 
     /// <summary>
-    /// Copies all grain states and reminders from Granary to the registered providers, with the deletions that were made under
-    /// <see cref="MoveToGranary"/>. The first silo that starts makes the copy, and all silos then serve from those providers.
+    /// Copies the grain states and reminders that have changed from Granary to the registered providers, with the deletions. The first
+    /// silo that starts makes the copy, or refuses one that would lose data. All silos then serve from those providers.
     /// </summary>
     /// <param name="builder">The silo builder.</param>
     /// <param name="configure">Configures the move, or null for the defaults.</param>

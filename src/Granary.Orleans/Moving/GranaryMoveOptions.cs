@@ -1,3 +1,5 @@
+using Orleans.Runtime;
+
 namespace Granary.Orleans;
 
 /// <summary>Options for moving an application's data to Granary, or back.</summary>
@@ -14,4 +16,27 @@ public sealed class GranaryMoveOptions
 
     /// <summary>The connection string of another Granary or etcd, in which Granary's providers have kept the data so far.</summary>
     public string? OldStore { get; set; }
+
+    /// <summary>
+    /// Raise it to start over after a rollback, a rehearsal or a move back. Instead of being refused, that start deletes the states and
+    /// reminders of the earlier attempt from Granary. Each number acts at most once, so it can stay. The default is 1.
+    /// </summary>
+    public int Attempt { get; set; } = 1;
+
+    /// <summary>
+    /// What the move may give up. A refusal or a report names the entry that overrides it. <c>states/PREFIX</c> leaves behind the states
+    /// that cannot move, if their keys in the report have that prefix.
+    /// </summary>
+    public ICollection<string> Abandoned { get; } = [];
+
+    /// <summary>
+    /// Returns the grain of an old state whose key does not show it, or null to leave it. It gets the likely grains, and may return one
+    /// of them with another spelling of its key: ADO.NET stores the string keys <c>42</c> and <c>0042</c> alike.
+    /// </summary>
+    public Func<IReadOnlyList<GrainId>, GrainId?>? ChooseGrain { get; set; }
+
+    internal static string RemedyOf(string entry) => $"add \"{entry}\" to {nameof(GranaryMoveOptions)}.{nameof(Abandoned)}";
+
+    internal bool AbandonsState(string key) => Abandoned.Any(entry =>
+        entry.StartsWith("states/", StringComparison.Ordinal) && key.AsSpan().StartsWith(entry.AsSpan("states/".Length)));
 }

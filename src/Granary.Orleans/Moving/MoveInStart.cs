@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Orleans.Moving.Phases;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans;
@@ -7,12 +8,16 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Moving;
 
-/// <summary>Lets a silo join only if no old silo is serving, and copies the reminders before the reminder service reads them.</summary>
+/// <summary>Lets a silo join only if Granary will serve the newest data, and copies the reminders before Orleans reads them.</summary>
+/// <remarks>Silos start concurrently. Each records its decision in one txn, and decides again if another has been faster.</remarks>
 internal sealed partial class MoveInStart(
     GranaryMoveOptions options,
     IGranaryClient client,
     MoveKeys keys,
     MovedStorages storages,
+    StartVerdicts verdicts,
+    MoveObstacles obstacles,
+    OldStoreChanges changes,
     ServingSilos silos,
     ReminderCopy reminders,
     IOptions<ClusterMembershipOptions> membership,
@@ -24,9 +29,12 @@ internal sealed partial class MoveInStart(
     private readonly CancellationTokenSource _stopping = new();
     private Task _monitoring = Task.CompletedTask;
 
+    /// <summary>Whether this silo has been admitted, so that it may move states.</summary>
+    public bool HasStarted { get; private set; }
+
     public void Participate(ISiloLifecycle lifecycle)
     {
-        storages.RequireSome();
+        MoveObstacles.Refuse([.. obstacles.OfProviders(), .. obstacles.OfSerializers()]);
         lifecycle.Subscribe(nameof(MoveInStart), Stage, Start, Stop);
     }
 
@@ -38,56 +46,86 @@ internal sealed partial class MoveInStart(
         "Old silos are running: {Silos}. Grains are activated twice, and what the old silos save is lost. Stop them.")]
     private static partial void LogOldSilos(ILogger logger, List<SiloAddress> silos);
 
-    [LoggerMessage(2, LogLevel.Warning, "Cannot check the old membership table for running silos: {Reason}")]
+    [LoggerMessage(2, LogLevel.Warning, "Cannot check whether old silos use the old store: {Reason}")]
     private static partial void LogUnchecked(ILogger logger, string reason);
+
+    [LoggerMessage(3, LogLevel.Warning, "Attempt {Attempt} of the move has deleted the outdated data in Granary: {Providers}.")]
+    private static partial void LogStartedOver(ILogger logger, int attempt, string providers);
 
     private async Task Start(CancellationToken cancellationToken)
     {
         var retryTime = membership.Value.MaxJoinAttemptTime;
         await StartRetries.Run(() => Prepare(cancellationToken), StartRetries.IsOutage, retryTime, logger, cancellationToken);
+        HasStarted = true;
         _monitoring = options.IsRehearsal ? _monitoring : Task.Run(MonitorOldSilos, CancellationToken.None);
     }
 
     private async Task Stop(CancellationToken cancellationToken)
     {
         await _stopping.CancelAsync();
+        await reminders.Stop(cancellationToken);
         await _monitoring.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private async Task<bool> Prepare(CancellationToken cancellationToken)
     {
-        // A new silo records the phase before it serves. So if that is missing after this read, these silos use the old providers.
-        var inGranary = await silos.InGranary(cancellationToken);
-        var phase = await client.GetAsync(keys.Phase, cancellationToken);
-        var expected = options.IsRehearsal ? MoveKeys.Rehearsal : MoveKeys.MovedIn;
-        if (phase is null)
+        OldStoreView? view;
+        do
         {
-            silos.Refuse(inGranary);
-            silos.Refuse(options.IsRehearsal ? [] : await FindOldSilos(cancellationToken));
-            var recording = client.Txn().If(When.IsMissing(keys.Phase)).Then(Op.Put(keys.Phase, expected)).Else(Op.Range(keys.Phase));
-            var recorded = await recording.CommitAsync(cancellationToken);
-            RequirePhase(recorded.HasSucceeded ? expected : recorded.Results[0].Range!.KeyValues[0].Value.ToString(), expected);
+            view = await TryAdmit(cancellationToken);
         }
-        else
-        {
-            RequirePhase(phase.Value.ToString(), expected);
-            silos.Refuse(options.IsRehearsal ? [] : await TryFindOldSilos(cancellationToken));
-        }
+        while (view is null);
 
-        await reminders.CopyIn(cancellationToken);
+        await reminders.CopyIn(view.Reminders, cancellationToken);
         return true;
     }
 
-    private static void RequirePhase(string phase, string expected)
+    // Returns null if another start has changed the record meanwhile.
+    private async Task<OldStoreView?> TryAdmit(CancellationToken cancellationToken)
     {
-        if (phase != expected)
+        // A new silo is recorded before it serves. So if the record is missing after this read, these silos use the old providers.
+        var inGranary = await silos.InGranary(cancellationToken);
+        var progress = await MoveProgress.Read(client, keys, cancellationToken);
+        var role = options.IsRehearsal ? ProviderRole.Rehearsal : ProviderRole.MoveIn;
+        var providers = await verdicts.Judge(progress, role, storages.AllData, cancellationToken);
+        var isCutOver = providers.Exists(static one => one.Verdict is Verdict.Begin or Verdict.Choose or Verdict.StartOver);
+        silos.Refuse(isCutOver ? inGranary : []);
+        var view = options.IsRehearsal ? new OldStoreView() : await InspectOldStore(progress, providers, isCutOver, inGranary is [_, ..]);
+        var decision = new MoveInDecision(options, keys, progress, providers, view);
+        if (decision.Refusal is { } refusal)
         {
-            throw new OrleansConfigurationException(phase switch
+            var isCurrent = (await client.Txn().If(progress.Unchanged).CommitAsync(cancellationToken)).HasSucceeded;
+            return isCurrent ? throw new OrleansConfigurationException(refusal) : null;
+        }
+
+        if (isCutOver || decision.Discarded is [_, ..])
+        {
+            silos.Refuse(inGranary);
+            MoveObstacles.Refuse(await obstacles.OfCutOver(cancellationToken));
+        }
+
+        var recorded = await client.Txn().If(progress.Unchanged).Then(decision.Operations(storages)).CommitAsync(cancellationToken);
+        if (recorded.HasSucceeded && decision.Discarded is [_, ..])
+        {
+            LogStartedOver(logger, options.Attempt, string.Join(", ", decision.Discarded));
+        }
+
+        return recorded.HasSucceeded ? view : null;
+
+        // An outage of the old store must not stop the grains that have moved. It cannot hide a rollback while new silos are serving.
+        async Task<OldStoreView> InspectOldStore(MoveProgress progress, List<Judged> providers, bool isCutOver, bool areServing)
+        {
+            var isRequired = isCutOver || (!areServing && providers.Exists(static one => one.Phase == MovePhase.Moving));
+            silos.Refuse(isRequired ? await FindOldSilos(cancellationToken) : await TryFindOldSilos(cancellationToken));
+            try
             {
-                MoveKeys.Rehearsal => "This store has been used for a rehearsal, so its states are outdated. Move into an empty store.",
-                MoveKeys.MovedBack => "The application has left this store, so its states are outdated. Move into an empty store.",
-                _ => "The application has already moved into this store. Rehearse with an empty store.",
-            });
+                return await changes.Inspect(progress, providers, ProviderRole.MoveIn, cancellationToken);
+            }
+            catch (Exception failure) when (!isRequired && !cancellationToken.IsCancellationRequested)
+            {
+                LogUnchecked(logger, failure.Message);
+                return new OldStoreView { IsUnread = true, Silos = progress.Record.Silos };
+            }
         }
     }
 
@@ -118,7 +156,6 @@ internal sealed partial class MoveInStart(
         }
     }
 
-    // Once the move has begun, an outage of the old store must not stop the grains that have moved.
     private async Task<List<SiloAddress>> TryFindOldSilos(CancellationToken cancellationToken)
     {
         try

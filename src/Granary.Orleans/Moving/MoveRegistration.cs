@@ -20,7 +20,7 @@ internal static class MoveRegistration
         var names = Detach(silo, options);
         foreach (var name in names)
         {
-            services.AddKeyedSingleton(name, (provider, _) => CreateMoving(name, services, provider));
+            services.AddKeyedSingleton(name, (provider, _) => CreateMoving(name, provider));
         }
 
         silo.UseGranaryClustering();
@@ -32,7 +32,8 @@ internal static class MoveRegistration
         services.TryAddSingleton<StorageOverlapWarning>();
         services.AddSingleton<OldStoreUsage>().AddSingleton<IMoveStatus, MoveStatus>();
         services.AddSingleton(static provider => new GranaryMove(provider));
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, MoveInStart>();
+        services.AddSingleton<MoveInStart>();
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => provider.GetRequiredService<MoveInStart>());
         RefuseLaterProviders(services, names);
     }
 
@@ -67,9 +68,7 @@ internal static class MoveRegistration
             throw new InvalidOperationException("A silo can have only one move. Call MoveToGranary() or MoveBackFromGranary(), once.");
         }
 
-        var registered = services.Where(static one => one.ServiceType == typeof(IGrainStorage)).Select(static one => one.ServiceKey);
-        var names = registered.OfType<string>().Distinct();
-        var moved = names.Where(name => options.Storages.Count == 0 || options.Storages.Contains(name)).ToList();
+        var moved = MovedStorages.NamesIn(services).Where(name => options.Storages.Count == 0 || options.Storages.Contains(name)).ToList();
         foreach (var name in moved)
         {
             ReplacedService<IGrainStorage>.Detach(services, name);
@@ -80,23 +79,19 @@ internal static class MoveRegistration
         ReplacedService<IMembershipTable>.Detach(services, name: null);
         ProtobufCodec.AddTo(services.AllowClientExceptions()).TryAddSingleton<StoreFaultLog>();
         services.AddSingleton(options);
-        services.AddSingleton<MoveKeys>().AddSingleton<OldProviders>().AddSingleton<ServingSilos>();
-        services.AddSingleton<ReminderCopy>();
+        PlainStart.AddTo(services);
+        services.AddSingleton(provider => new OldProviders(options, services, provider));
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<MoveObstacles>(provider, services));
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<OldListings>(provider, services));
+        services.AddSingleton<ServingSilos>().AddSingleton<ReminderCopy>().AddSingleton<OldStoreChanges>();
         GrainStates.AddTo(services);
-        services.AddSingleton(provider => new MovedStorages(moved, options, Old(provider), provider));
+        services.AddSingleton(provider => new MovedStorages(moved, Old(provider), provider));
         return moved;
     }
 
-    private static IGrainStorage CreateMoving(string name, IServiceCollection registrations, IServiceProvider services)
-    {
-        if (Old(services).Storage(name) is not { } storages)
-        {
-            return Registered<IGrainStorage>(services, name);
-        }
-
-        storages.RequireSameSerializer(registrations, services);
-        return ActivatorUtilities.CreateInstance<MovingGrainStorage>(services, storages);
-    }
+    private static IGrainStorage CreateMoving(string name, IServiceProvider services) => Old(services).Storage(name) is { } storages
+        ? ActivatorUtilities.CreateInstance<MovingGrainStorage>(services, storages)
+        : Registered<IGrainStorage>(services, name);
 
     // A later provider would replace that of the move, and the grains would silently use it.
     private static void RefuseLaterProviders(IServiceCollection services, List<string> names)

@@ -1,38 +1,30 @@
+using Granary.Orleans.Moving.Phases;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Providers;
-using Orleans.Runtime;
 using Orleans.Storage;
 
 namespace Granary.Orleans.Moving;
 
 /// <summary>The grain storage providers that take part in the move.</summary>
-internal sealed class MovedStorages(IReadOnlyList<string> names, GranaryMoveOptions options, OldProviders old, IServiceProvider services)
+internal sealed class MovedStorages(IReadOnlyList<string> names, OldProviders old, IServiceProvider services)
 {
-    private const string DefaultName = ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
-
     public IReadOnlyList<StoragePair> All => field ??= [.. names.Select(old.Storage).OfType<StoragePair>()];
+
+    /// <summary>Their data, and the reminders if those move too.</summary>
+    public IReadOnlyList<MovedData> AllData =>
+        field ??= [.. All.Select(static storage => storage.Data), .. old.Reminders is null ? [] : (MovedData[])[MovedData.Reminders]];
+
+    public static IEnumerable<string> NamesIn(IServiceCollection registrations) => registrations
+        .Where(static service => service.ServiceType == typeof(IGrainStorage))
+        .Select(static service => service.ServiceKey)
+        .OfType<string>()
+        .Distinct();
+
+    /// <summary>Returns null for the reminders, and for a storage that does not move.</summary>
+    public StoragePair? Find(string? name) => All.FirstOrDefault(storage => storage.Name == name);
 
     /// <summary>Returns null if the provider of that name does not move.</summary>
     public MovingGrainStorage? Moving(string name) => services.GetKeyedService<IGrainStorage>(name) as MovingGrainStorage;
 
-    /// <summary>A move that moves nothing would start every grain empty.</summary>
-    public void RequireSome()
-    {
-        var unmoved = options.Storages.Except(All.Select(static storage => storage.Name)).ToList();
-        if (unmoved.Count > 0 || (All.Count == 0 && old.Reminders is null))
-        {
-            var what = unmoved.Count > 0 ? $"The grain storage '{unmoved[0]}' has no old provider" : "There is no old provider";
-            throw new OrleansConfigurationException(
-                $"{what} with stored data. Register it before the move, or set {nameof(GranaryMoveOptions.OldStore)}.");
-        }
-
-        // Orleans resolves the default storage without its name, so grains would continue to write to such a provider.
-        var movesDefault = options.Storages.Count == 0 || options.Storages.Contains(DefaultName);
-        var used = services.GetService<IGrainStorage>();
-        if (movesDefault && used is not null && used != services.GetKeyedService<IGrainStorage>(DefaultName))
-        {
-            throw new OrleansConfigurationException(
-                $"The default storage {used.GetType().Name} has no name. Register it with AddGrainStorage(\"{DefaultName}\", ...).");
-        }
-    }
+    /// <summary>Returns the class of the old provider.</summary>
+    public string? OldTypeOf(MovedData data) => ((object?)Find(data.Storage)?.Old ?? old.Reminders)?.GetType().FullName;
 }

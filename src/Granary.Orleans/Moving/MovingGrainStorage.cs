@@ -1,6 +1,8 @@
 using System.Runtime.CompilerServices;
 using Granary.Client;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Moving.Listing;
+using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Storage;
 using Orleans;
 using Orleans.Runtime;
@@ -18,6 +20,7 @@ namespace Granary.Orleans.Moving;
 /// <item>A clear writes the tombstone before it deletes the key. Tombstones stay, because the way back needs them too.</item>
 /// <item>The key that finishes the move acts as a tombstone for all states. Only then may silos join that write none.</item>
 /// <item>A writer that has not read the state moves it first, so that its ETag is checked against the old state too.</item>
+/// <item>A state that a full store cannot take is served from the old provider, so that its grain can still clear it.</item>
 /// </list>
 /// A miss is remembered only in memory, so reading grains that do not exist stores nothing.
 /// </remarks>
@@ -25,7 +28,10 @@ internal sealed class MovingGrainStorage(
     StoragePair storages, IGranaryClient client, MoveKeys keys, OldStoreUsage usage, StoreFaultLog faults)
     : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>
 {
+    private const string UnmovedETag = "unmoved";
+
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
+    private readonly string _finished = keys.Finished(storages.Data);
 
     // For a grain's state object, the tombstone key of the state that it has found missing.
     private readonly ConditionalWeakTable<object, string> _misses = [];
@@ -38,7 +44,7 @@ internal sealed class MovingGrainStorage(
 
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
-        var (read, _) = await ReadOrMove<T>(stateName, grainId, cancellationToken);
+        var (read, _) = await ReadOrMove<T>(stateName, grainId, mayStay: true, cancellationToken);
         grainState.State = read.State;
         grainState.ETag = read.ETag;
         grainState.RecordExists = read.RecordExists;
@@ -59,6 +65,12 @@ internal sealed class MovingGrainStorage(
         {
             await Move<T>(stateName, grainId, cancellationToken);
         }
+        else if (grainState.ETag == UnmovedETag)
+        {
+            // If another writer has moved it, the ETag matches nothing.
+            var (moved, hasMoved) = await ReadOrMove<T>(stateName, grainId, mayStay: false, cancellationToken);
+            grainState.ETag = hasMoved ? moved.ETag : UnmovedETag;
+        }
 
         await storages.Own.WriteStateAsync(stateName, grainId, grainState, cancellationToken);
     }
@@ -68,26 +80,32 @@ internal sealed class MovingGrainStorage(
 
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
-        // The ETag may be wrong, and then the tombstone must not hide a state that has not moved.
-        if (!HasFoundMissing(stateName, grainId, grainState))
+        var tombstone = StoreWrite.Put(keys.Tombstone(storages.Name, stateName, grainId), RuntimeTypeNameFormatter.Format(typeof(T)));
+        var isUnmoved = grainState.ETag == UnmovedETag;
+        if (isUnmoved)
         {
+            tombstone = tombstone with { If = [When.IsMissing(StoredState.KeyOf(storages.Own, stateName, grainId))] };
+        }
+        else if (!HasFoundMissing(stateName, grainId, grainState))
+        {
+            // The ETag may be wrong, and then the tombstone must not hide a state that has not moved.
             await Move<T>(stateName, grainId, cancellationToken);
         }
 
-        var tombstone = StoreWrite.Put(keys.Tombstone(storages.Name, stateName, grainId), RuntimeTypeNameFormatter.Format(typeof(T)));
-        await faults.Observe(_batcher.Write(tombstone, cancellationToken));
+        var written = await faults.Observe(_batcher.Write(tombstone, cancellationToken));
+        grainState.ETag = isUnmoved && written.HasSucceeded ? null : grainState.ETag;
         await storages.Own.ClearStateAsync(stateName, grainId, grainState, cancellationToken);
     }
 
     /// <summary>Returns false if the state has already moved, or does not exist.</summary>
     public async Task<bool> Move<T>(string stateName, GrainId grainId, CancellationToken cancellationToken) =>
-        (await ReadOrMove<T>(stateName, grainId, cancellationToken)).HasMoved;
+        (await ReadOrMove<T>(stateName, grainId, mayStay: false, cancellationToken)).HasMoved;
 
     private bool HasFoundMissing(string stateName, GrainId grainId, object grainState) =>
         _misses.TryGetValue(grainState, out var missing) && missing == keys.Tombstone(storages.Name, stateName, grainId);
 
     private async Task<(GrainState<T> State, bool HasMoved)> ReadOrMove<T>(
-        string stateName, GrainId grainId, CancellationToken cancellationToken)
+        string stateName, GrainId grainId, bool mayStay, CancellationToken cancellationToken)
     {
         var state = new GrainState<T>();
         await storages.Own.ReadStored(stateName, grainId, state, cancellationToken);
@@ -109,13 +127,17 @@ internal sealed class MovingGrainStorage(
             try
             {
                 state.State = old.State;
-                Condition[] guards = [When.IsMissing(tombstone), When.IsMissing(keys.Finished)];
+                Condition[] guards = [When.IsMissing(tombstone), When.IsMissing(_finished)];
                 await storages.Own.WriteStateAsync(stateName, grainId, state, guards, cancellationToken);
                 return (state, true);
             }
             catch (InconsistentStateException)
             {
                 // Another activation has moved it, and may have changed or cleared it since.
+            }
+            catch (GranaryException full) when (mayStay && full.Reason is FailureReason.StoreFull or FailureReason.PrefixFull)
+            {
+                return (new GrainState<T>(old.State, UnmovedETag) { RecordExists = true }, false);
             }
         }
 
@@ -126,7 +148,7 @@ internal sealed class MovingGrainStorage(
 
     private async Task<bool> IsOldStateCurrent(string tombstone, CancellationToken cancellationToken)
     {
-        var read = await client.Txn().If(When.IsMissing(tombstone), When.IsMissing(keys.Finished)).CommitAsync(cancellationToken);
+        var read = await client.Txn().If(When.IsMissing(tombstone), When.IsMissing(_finished)).CommitAsync(cancellationToken);
         return read.HasSucceeded;
     }
 
@@ -148,7 +170,7 @@ internal sealed class MovingGrainStorage(
     // An application's own provider may predate RecordExists. Orleans' providers also have an ETag for a state that has been cleared.
     private bool HasUnreportedState<T>(GrainState<T> state) =>
         state is { RecordExists: false, State: not null }
-        && storages.Old.GetType().Assembly.GetName().Name?.StartsWith("Orleans.", StringComparison.Ordinal) is false
+        && !storages.Old.GetType().IsFromOrleans()
         && storages.Old is not GranaryGrainStorage
         && state.ETag is { Length: > 0 }
         && !storages.Serializer.Serialize(state.State).ToMemory().Span.SequenceEqual(storages.Own.SerializeNew<T>().ToMemory().Span);

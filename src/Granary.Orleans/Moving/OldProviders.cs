@@ -18,11 +18,13 @@ internal sealed class OldProviders : IAsyncDisposable, IDisposable
     // Development clustering, and the reminders and storage in memory.
     private static readonly string[] VolatileAssemblies = ["Orleans.Runtime", "Orleans.Reminders", "Orleans.Persistence.Memory"];
 
+    private readonly IServiceCollection _registrations;
     private readonly IServiceProvider _services;
     private readonly GranaryClient? _oldStore;
 
-    public OldProviders(GranaryMoveOptions options, IServiceProvider services)
+    public OldProviders(GranaryMoveOptions options, IServiceCollection registrations, IServiceProvider services)
     {
+        _registrations = registrations;
         _services = services;
         if (options.OldStore is { } connectionString)
         {
@@ -32,9 +34,14 @@ internal sealed class OldProviders : IAsyncDisposable, IDisposable
         }
     }
 
+    /// <summary>The client of <see cref="GranaryMoveOptions.OldStore"/>.</summary>
+    public IGranaryClient? Store => _oldStore;
+
     public IReminderTable? Reminders => field ??= Choose<IReminderTable, GranaryReminderTable>(name: null);
 
     public IMembershipTable? Membership => field ??= Choose<IMembershipTable, GranaryMembershipTable>(name: null);
+
+    public static bool IsVolatile(object provider) => VolatileAssemblies.Contains(provider.GetType().Assembly.GetName().Name);
 
     public StoragePair? Storage(string name)
     {
@@ -45,12 +52,25 @@ internal sealed class OldProviders : IAsyncDisposable, IDisposable
         }
 
         var own = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(_services, name, options);
-        return new StoragePair(name, own, options.GrainStorageSerializer, old);
+        return new StoragePair(name, own, options.GrainStorageSerializer, old) { OldOptions = OptionsOf(old, name) };
     }
 
     public ValueTask DisposeAsync() => _oldStore?.DisposeAsync() ?? default;
 
     public void Dispose() => _oldStore?.Dispose();
+
+    private List<IStorageProviderSerializerOptions> OptionsOf(IGrainStorage provider, string name) =>
+    [
+        .. _registrations
+            .Select(static service => service.ServiceType)
+            .Where(static type => type.IsConstructedGenericType && type.GetGenericTypeDefinition() == typeof(IConfigureOptions<>))
+            .Select(static type => type.GenericTypeArguments[0])
+            .Distinct()
+            .Where(options => options.Assembly == provider.GetType().Assembly)
+            .Where(static options => options.IsAssignableTo(typeof(IStorageProviderSerializerOptions)))
+            .Select(options => _services.GetRequiredService(typeof(IOptionsMonitor<>).MakeGenericType(options)))
+            .Select(monitor => ((IOptionsMonitor<IStorageProviderSerializerOptions>)monitor).Get(name)),
+    ];
 
     private TService? Choose<TService, TOwn>(string? name, params object[] arguments)
         where TService : class
@@ -59,7 +79,7 @@ internal sealed class OldProviders : IAsyncDisposable, IDisposable
         return ReplacedService<TService>.Find(_services, name) switch
         {
             TOwn => _oldStore is null ? null : ActivatorUtilities.CreateInstance<TOwn>(_services, [.. arguments, _oldStore]),
-            { } other when !VolatileAssemblies.Contains(other.GetType().Assembly.GetName().Name) => other,
+            { } other when !IsVolatile(other) => other,
             _ => null,
         };
     }

@@ -1,4 +1,6 @@
 using Granary.Client;
+using Granary.Orleans.Batching;
+using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Reminders;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -11,31 +13,50 @@ namespace Granary.Orleans.Moving;
 internal sealed class ReminderCopy(
     OldProviders old, IGranaryClient client, MoveKeys keys, IServiceProvider services, ILogger<ReminderCopy> logger)
 {
+    private bool _isOldTableStarted;
+
     private GranaryReminderTable Own => field ??= ActivatorUtilities.CreateInstance<GranaryReminderTable>(services);
 
-    /// <summary>Does nothing after the first complete copy. Several silos may run it concurrently.</summary>
-    public async Task CopyIn(CancellationToken cancellationToken)
+    /// <summary>Returns the old provider's reminders.</summary>
+    public async Task<IList<ReminderEntry>> ReadOld(CancellationToken cancellationToken)
     {
-        if (old.Reminders is not { } table || await AreCopiedIn(cancellationToken))
+        // Orleans starts the table that the silo uses.
+        if (old.Reminders is { } table && !_isOldTableStarted && table != services.GetService<IReminderTable>())
+        {
+            await table.StartAsync(cancellationToken);
+            _isOldTableStarted = true;
+        }
+
+        return old.Reminders is null ? [] : await ReadAll(old.Reminders, cancellationToken);
+    }
+
+    /// <summary>Does nothing after the first complete copy. Several silos may run it concurrently.</summary>
+    /// <param name="known">The result of <see cref="ReadOld"/>, if this start has called it.</param>
+    /// <param name="cancellationToken">A token that cancels the copy.</param>
+    public async Task CopyIn(IList<ReminderEntry>? known, CancellationToken cancellationToken)
+    {
+        if (old.Reminders is null || await AreCopiedIn(cancellationToken))
         {
             return;
         }
 
-        await table.StartAsync(cancellationToken);
-        var reminders = await ReadAll(table, cancellationToken);
-        await table.StopAsync(cancellationToken);
-
         // A faster silo may be serving by now, and its grains may have removed a reminder.
-        Condition[] whileIncomplete = [When.IsMissing(keys.RemindersCopied)];
-        await new BulkCopy("Copying the reminders to Granary", logger).Run(
-            reminders.ToAsyncEnumerable(),
-            async (reminder, token) => await Own.UpsertRow(reminder, whileIncomplete, token) is not null,
+        var whileIncomplete = When.IsMissing(keys.RemindersCopied);
+        var reminders = known ?? await ReadOld(cancellationToken);
+        await new BulkCopy("Copying batches of reminders to Granary", logger).Run(
+            reminders.DistinctBy(IdOf).Chunk(StoreWrite.MaxOperations).ToAsyncEnumerable(),
+            (batch, token) => Own.UpsertRows(batch, whileIncomplete, token),
             cancellationToken);
         await client.PutAsync(keys.RemindersCopied, $"{reminders.Count}", cancellationToken: cancellationToken);
     }
 
+    public Task Stop(CancellationToken cancellationToken) =>
+        _isOldTableStarted ? old.Reminders!.StopAsync(cancellationToken) : Task.CompletedTask;
+
     /// <summary>The old table is the silo's by now, so Orleans has started it.</summary>
-    public async Task CopyBack(CancellationToken cancellationToken)
+    /// <param name="present">The result of <see cref="ReadOld"/>, if this start has called it.</param>
+    /// <param name="cancellationToken">A token that cancels the copy.</param>
+    public async Task CopyBack(IList<ReminderEntry>? present, CancellationToken cancellationToken)
     {
         if (old.Reminders is not { } table)
         {
@@ -43,7 +64,7 @@ internal sealed class ReminderCopy(
         }
 
         var reminders = await ReadAll(Own, cancellationToken);
-        var present = await ReadAll(table, cancellationToken);
+        present ??= await ReadOld(cancellationToken);
         if (await AreCopiedIn(cancellationToken))
         {
             var removed = present.ExceptBy(reminders.Select(IdOf), IdOf);

@@ -18,21 +18,23 @@ internal sealed class ServingSilos(
         Read(ActivatorUtilities.CreateInstance<GranaryMembershipTable>(services), cancellationToken);
 
     /// <summary>Returns none if the old clustering provider is not registered.</summary>
-    public async Task<List<SiloAddress>> InOldTable(CancellationToken cancellationToken)
+    public async Task<List<SiloAddress>> InOldTable(CancellationToken cancellationToken) =>
+        await OldTable(cancellationToken) is { } table ? await Read(table, cancellationToken) : [];
+
+    /// <summary>Returns the addresses of all rows, also of stopped silos; null if the old clustering provider is not registered.</summary>
+    public async Task<string[]?> EverInOldTable(CancellationToken cancellationToken)
     {
-        if (old.Membership is not { } table)
-        {
-            return [];
-        }
+        var rows = await OldTable(cancellationToken) is { } table ? (await table.ReadAllAsync(cancellationToken)).Members : null;
+        return rows?.Select(static row => row.Item1.SiloAddress.ToParsableString()).Order(StringComparer.Ordinal).ToArray();
+    }
 
-        // Orleans initializes the table that the silo uses.
-        if (!_isOldTableReady && table != services.GetRequiredService<IMembershipTable>())
-        {
-            await table.InitializeMembershipTableAsync(tryInitTableVersion: false, cancellationToken);
-            _isOldTableReady = true;
-        }
-
-        return await Read(table, cancellationToken);
+    /// <summary>Whether an old silo has started after the first in Granary's table. It compares the clocks of different machines.</summary>
+    public async Task<bool> HasOldOneStartedLater(IEnumerable<string> ignored, CancellationToken cancellationToken)
+    {
+        var own = await ActivatorUtilities.CreateInstance<GranaryMembershipTable>(services).ReadAllAsync(cancellationToken);
+        var first = own.Members.Min(static row => (DateTime?)row.Item1.StartTime);
+        var others = await OldTable(cancellationToken) is { } table ? (await table.ReadAllAsync(cancellationToken)).Members : [];
+        return others.Any(row => row.Item1.StartTime > first && !ignored.Contains(row.Item1.SiloAddress.ToParsableString()));
     }
 
     public void Refuse(List<SiloAddress> serving)
@@ -43,6 +45,18 @@ internal sealed class ServingSilos(
                 $"Old and new silos must not serve together, but these are running: {string.Join(", ", serving)}. Stop them all, and " +
                 $"then start this one. A killed silo counts as running for {_heartbeatTimeout.TotalSeconds:F0} seconds.");
         }
+    }
+
+    private async Task<IMembershipTable?> OldTable(CancellationToken cancellationToken)
+    {
+        // Orleans initializes the table that the silo uses.
+        if (old.Membership is { } table && !_isOldTableReady && table != services.GetRequiredService<IMembershipTable>())
+        {
+            await table.InitializeMembershipTableAsync(tryInitTableVersion: false, cancellationToken);
+            _isOldTableReady = true;
+        }
+
+        return old.Membership;
     }
 
     private async Task<List<SiloAddress>> Read(IMembershipTable table, CancellationToken cancellationToken)

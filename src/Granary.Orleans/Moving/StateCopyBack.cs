@@ -1,7 +1,8 @@
 using System.Reflection;
-using System.Runtime.CompilerServices;
 using Granary.Client;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Moving.Listing;
+using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Storage;
 using Granary.Platform;
 using Microsoft.Extensions.Logging;
@@ -23,9 +24,6 @@ internal sealed partial class StateCopyBack(
     IActivatorProvider activators,
     ILogger<StateCopyBack> logger)
 {
-    private const string StateSuffix = "/state";
-
-    private static readonly RangeOptions Page = new() { Limit = 1000, KeysOnly = true };
     private static readonly MethodInfo CopyOfType =
         typeof(StateCopyBack).GetMethod(nameof(CopyAs), BindingFlags.Instance | BindingFlags.NonPublic)!;
 
@@ -33,14 +31,17 @@ internal sealed partial class StateCopyBack(
     private readonly MessageThrottle _differences = new(TimeProvider.System, TimeSpan.FromMinutes(1), messages: 10);
 
     // Deletions come first, because the old provider may keep several of these states under one key.
-    public async Task Run(CancellationToken cancellationToken)
+    public async Task Run(CopyBackPlan plan, CancellationToken cancellationToken)
     {
         await new BulkCopy($"Clearing states in the old provider '{storages.Name}'", logger).Run(
-            List(keys.TombstonesOf(storages.Name), suffix: "", cancellationToken),
+            StoredState.List(client, keys.TombstonesOf(storages.Name), suffix: "", withValues: false, cancellationToken).Where(plan.Clears),
             async (state, token) => await Copy(state, DeclaredType(state) ?? await TypeInTombstone(state, token), token),
             cancellationToken);
+        await new BulkCopy($"Clearing the states that Granary lacks in the old provider '{storages.Name}'", logger).Run(
+            plan.Surplus.ToAsyncEnumerable(), Clear, cancellationToken);
+        var states = plan.HasChanges ? StoredState.List(client, storages.Own, withValues: false, cancellationToken) : null;
         await new BulkCopy($"Copying states to the old provider '{storages.Name}'", logger).Run(
-            List(storages.Own.Prefix, StateSuffix, cancellationToken),
+            states?.Where(plan.Copies) ?? AsyncEnumerable.Empty<StoredState>(),
             async (state, token) => await Copy(state, DeclaredType(state) ?? await TypeInText(state, token), token),
             cancellationToken);
     }
@@ -52,20 +53,21 @@ internal sealed partial class StateCopyBack(
         "null with a member's initializer, unless OrleansJsonSerializerOptions includes default and null values.{Suffix}")]
     private static partial void LogDifference(ILogger logger, string key, string suffix);
 
-    // Each page is read at the latest revision, so a compaction does not end a long copy.
-    private async IAsyncEnumerable<StoredState> List(
-        string prefix, string suffix, [EnumeratorCancellation] CancellationToken cancellationToken)
+    // A provider needs no type to clear a state.
+    private async Task<bool> Clear(OldRow row, CancellationToken cancellationToken)
     {
-        var rest = KeyRange.Prefix(prefix);
-        while (await client.RangeAsync(rest, Page, cancellationToken) is { KeyValues: [.., var last] page })
-        {
-            foreach (var key in page.Select(static one => one.Key.ToString()).Where(key => key.EndsWith(suffix, StringComparison.Ordinal)))
-            {
-                var parts = key[prefix.Length..^suffix.Length].Split('/', 2);
-                yield return new StoredState(key, Uri.UnescapeDataString(parts[0]), GrainId.Parse(parts[1]));
-            }
+        await RequireIncomplete(cancellationToken);
+        var state = new GrainState<int>(0, row.ETag) { RecordExists = true };
+        await storages.Old.ClearStateAsync(row.StateName, row.Grain, state, cancellationToken);
+        return true;
+    }
 
-            rest = KeyRange.Between(last.Key.Successor(), rest.End);
+    // If this silo has lost the lock, another may be serving. What that saves after this check changes the ETag that was read before.
+    private async Task RequireIncomplete(CancellationToken cancellationToken)
+    {
+        if (await _batcher.Get(keys.CopiedBack(storages.Data), cancellationToken) is not null)
+        {
+            throw new InvalidOperationException("Another silo has completed the copy. Start this one again.");
         }
     }
 
@@ -73,7 +75,7 @@ internal sealed partial class StateCopyBack(
         Array.Find(declared.Of(state.Grain), one => one.Storage == storages.Name && one.Name == state.Name)?.Type;
 
     private async Task<Type> TypeInTombstone(StoredState state, CancellationToken cancellationToken) =>
-        Resolve((await _batcher.Get(state.Key, cancellationToken))?.Value.ToString());
+        Resolve((await _batcher.Get(state.Stored.Key, cancellationToken))?.Value.ToString());
 
     private async Task<Type> TypeInText(StoredState state, CancellationToken cancellationToken)
     {
@@ -119,12 +121,7 @@ internal sealed partial class StateCopyBack(
             return false;
         }
 
-        // If this silo has lost the lock, another may be serving. What that saves after this check changes the ETag that was just read.
-        if (await _batcher.Get(keys.StatesCopiedBack(storages.Name), cancellationToken) is not null)
-        {
-            throw new InvalidOperationException("Another silo has completed the copy. Start this one again.");
-        }
-
+        await RequireIncomplete(cancellationToken);
         if (!own.RecordExists)
         {
             await storages.Old.ClearStateAsync(state.Name, state.Grain, old, cancellationToken);
@@ -137,7 +134,7 @@ internal sealed partial class StateCopyBack(
         // The old provider's serializer may write what it cannot read.
         if (!AreEqual(own, await ReadOld<T>(state, cancellationToken)) && _differences.TryPass(out var suffix))
         {
-            LogDifference(logger, state.Key, suffix);
+            LogDifference(logger, $"{state}", suffix);
         }
 
         return true;
@@ -153,9 +150,4 @@ internal sealed partial class StateCopyBack(
 
     private bool AreEqual<T>(GrainState<T> one, GrainState<T> other) =>
         storages.Serializer.Serialize(one.State).ToMemory().Span.SequenceEqual(storages.Serializer.Serialize(other.State).ToMemory().Span);
-
-    private sealed record StoredState(string Key, string Name, GrainId Grain)
-    {
-        public override string ToString() => Key;
-    }
 }

@@ -43,16 +43,15 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
 
     public Task<string?> UpsertRow(ReminderEntry entry) => UpsertRow(entry, CancellationToken.None);
 
-    public Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken) =>
-        UpsertRow(entry, guards: [], cancellationToken);
+    public async Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken) =>
+        ETags.Of((await faults.Observe(_batcher.Write(WriteOf(entry), cancellationToken))).Revision);
 
-    /// <summary>Writes nothing and returns null if one of the guards does not hold.</summary>
-    public async Task<string?> UpsertRow(ReminderEntry entry, Condition[] guards, CancellationToken cancellationToken)
+    /// <summary>Writes up to <see cref="StoreWrite.MaxOperations"/> reminders. Returns false if the guard does not hold.</summary>
+    public async Task<bool> UpsertRows(ReminderEntry[] entries, Condition guard, CancellationToken cancellationToken)
     {
-        var row = JsonSerializer.SerializeToUtf8Bytes(new Row(entry.StartAt, entry.Period));
-        var write = StoreWrite.Put(Key(entry.GrainId, entry.ReminderName), row) with { If = guards };
-        var put = await faults.Observe(_batcher.Write(write, cancellationToken));
-        return put.HasSucceeded ? ETags.Of(put.Revision) : null;
+        var writes = Array.ConvertAll(entries, WriteOf);
+        var all = new StoreWrite(writes[0].Key, writes.Sum(static one => one.ValueBytes), [.. writes.Select(static one => one.Then[0])]);
+        return (await faults.Observe(_batcher.Write(all with { If = [guard] }, cancellationToken))).HasSucceeded;
     }
 
     public Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag) => RemoveRow(grainId, reminderName, eTag, CancellationToken.None);
@@ -95,6 +94,9 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
             }
         }
     }
+
+    private StoreWrite WriteOf(ReminderEntry entry) =>
+        StoreWrite.Put(Key(entry.GrainId, entry.ReminderName), JsonSerializer.SerializeToUtf8Bytes(new Row(entry.StartAt, entry.Period)));
 
     private ReminderEntry Entry(KeyValue pair)
     {

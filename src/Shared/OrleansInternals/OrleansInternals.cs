@@ -15,6 +15,7 @@ namespace Granary.Hosting.Internals;
 internal static class OrleansInternals
 {
     public const string ActivationsType = "Orleans.Runtime.ActivationDirectory, Orleans.Runtime";
+    public const string AdoNetConnectionsClass = "Orleans.Persistence.AdoNet.Storage.DbConnectionFactory";
     public const string ConnectionType = "Orleans.Runtime.Messaging.Connection, Orleans.Core";
     public const string ConnectionManagerType = "Orleans.Runtime.Messaging.ConnectionManager, Orleans.Core";
     public const string SiloConnectionType = "Orleans.Runtime.Messaging.SiloConnection, Orleans.Runtime";

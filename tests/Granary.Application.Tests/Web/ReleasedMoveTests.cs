@@ -30,6 +30,7 @@ public sealed class ReleasedMoveTests : IAsyncDisposable
         await Open(new Fixture(release, name), "in");
         Assert.Equal((Moved: 2, Unread: 1, Cleared: 0), await Counts());
         await _move.Shop.AwaitTick(RemindedCart);
+        Assert.Contains("is not finished", await _move.RefusalOf(""), StringComparison.Ordinal);
 
         await _move.Start("back");
 
@@ -40,9 +41,12 @@ public sealed class ReleasedMoveTests : IAsyncDisposable
     [MemberData(nameof(Named), Fixture.MoveFinished)]
     public async Task A_finished_move_reads_no_old_state(string release, string name)
     {
-        await Open(new Fixture(release, name), "in");
+        var fixture = new Fixture(release, name);
+        await Open(fixture, "in");
 
-        Assert.Equal((Moved: 2, Unread: 0, Cleared: 0), await Counts());
+        // A release that records its providers also moves the unread states when it finishes.
+        var hasMovedAll = fixture.ExpectedContent().Any(static key => key.Contains("/move/record ", StringComparison.Ordinal));
+        Assert.Equal((Moved: 2, Unread: hasMovedAll ? 1 : 0, Cleared: 0), await Counts());
         await _move.Shop.AwaitTick(RemindedCart);
     }
 
@@ -61,7 +65,9 @@ public sealed class ReleasedMoveTests : IAsyncDisposable
     {
         fixture.ExtractTo(_move.Shop.Server.Home);
         await _move.Start(move);
-        Assert.Equal(fixture.ExpectedContent(), await _move.Read());
+        
+        // A start adds the keys that an earlier release did not have.
+        Assert.Empty(fixture.ExpectedContent().Except(await _move.Read()));
     }
 
     private async Task<(long Moved, long Unread, long Cleared)> Counts() =>

@@ -1,3 +1,7 @@
+using Orleans;
+using Orleans.Runtime;
+using static Granary.Orleans.Tests.Moving.MovingApplication;
+
 namespace Granary.Orleans.Tests.Moving;
 
 [Trait(Tier.Name, Tier.Full)]
@@ -7,6 +11,70 @@ public sealed class AdoNetMoveTests(BothServers servers) : MoveTests(servers)
     private PostgresServer _postgres = null!;
 
     public override ValueTask DisposeAsync() => _postgres.DisposeAsync();
+
+    [Fact]
+    public Task Random_steps_and_kills_serve_the_newest_data_or_are_refused() => new RandomMove(App, Seeds.Next()).Run();
+
+    [Fact]
+    public async Task A_row_moves_to_the_grain_that_its_key_and_type_show_and_otherwise_needs_the_application_to_choose()
+    {
+        var guid = Guid.NewGuid();
+        await App.Run(Stage.Old, old => Task.WhenAll(Stocks(old).Append(Generic(old)).Select(static (stock, i) => stock.Set(i + 1))));
+        await using (var moving = await App.Start(Stage.In))
+        {
+            var report = await moving.Move.MoveAllAsync(Cancellation);
+
+            Assert.Equal(3, report.Moved);
+            Assert.Equal(["crate/box", "state/42", "state/north"], report.RemainingStates.Keys.Order(StringComparer.Ordinal));
+            Assert.Contains("Several grain classes", report.RemainingStates["state/north"], StringComparison.Ordinal);
+            Assert.Contains("generic grain class", report.RemainingStates["crate/box"], StringComparison.Ordinal);
+            await moving.Move.MoveAsync(new[] { Generic(moving).GetGrainId() }.ToAsyncEnumerable(), Cancellation);
+        }
+
+        await (App with { ChooseGrain = Choose }).Run(Stage.In, static moving => moving.Finish());
+        await using var alone = await App.Start(Stage.Moved);
+        var pieces = await Task.WhenAll(Stocks(alone).Append(Generic(alone)).Select(static stock => stock.Get()));
+        Assert.Equal([1, 2, 3, 4, 5, 6], pieces);
+        Assert.Equal(0, await alone.Grains.GetGrain<IShelfGrain>("north").Get());
+
+        IStockGrain[] Stocks(RunningSilo silo) =>
+        [
+            silo.Grains.GetGrain<IPalletGrain>(-7),
+            silo.Grains.GetGrain<IBinGrain>(guid),
+            silo.Grains.GetGrain<IRackGrain>(7, "top"),
+            silo.Grains.GetGrain<IShelfGrain>("0042"),
+            silo.Grains.GetGrain<IYardGrain>("north"),
+        ];
+
+        static IStockGrain Generic(RunningSilo silo) => silo.Grains.GetGrain<ICrateGrain<int>>("box");
+
+        static GrainId? Choose(IReadOnlyList<GrainId> likely) =>
+            likely[0].Key.ToString() == "42" ? GrainId.Create("shelf", "0042") : GrainId.Create("yard", "north");
+    }
+
+    [Fact]
+    public async Task The_way_back_refuses_states_that_would_share_a_row_before_it_writes_anything()
+    {
+        await App.Run(Stage.Old, static old => old.Counter("changed").Add(1));
+        await App.Run(Stage.In, static moving =>
+            Task.WhenAll([moving.Counter("changed").Add(1), .. Twins(moving).Select(static (stock, i) => stock.Set(i + 1))]));
+        var before = await App.Old.Dump(withMembership: false);
+
+        Assert.Contains("would store 2 states in a row that another", await Refusal(Stage.Back), StringComparison.Ordinal);
+
+        Assert.Equal(before, await App.Old.Dump(withMembership: false));
+        await App.Run(Stage.In, static moving => Task.WhenAll(Twins(moving)[0].Clear(), Twins(moving)[2].Set(4)));
+        await using var back = await App.Start(Stage.Back);
+        Assert.Equal((int[])[2, 2, 4, 4], await Task.WhenAll(Twins(back).Select(static stock => stock.Get())));
+
+        static IStockGrain[] Twins(RunningSilo silo) =>
+        [
+            silo.Grains.GetGrain<IShelfGrain>("0042"),
+            silo.Grains.GetGrain<IShelfGrain>("42"),
+            silo.Grains.GetGrain<IShelfGrain>("north"),
+            silo.Grains.GetGrain<IYardGrain>("north"),
+        ];
+    }
 
     protected override async Task<OldDatabase> StartDatabase()
     {

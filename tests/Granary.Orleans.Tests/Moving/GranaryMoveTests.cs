@@ -1,9 +1,11 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans;
+using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Storage;
+using Orleans.Streams;
 using static Granary.Orleans.Tests.Moving.MovingApplication;
 
 namespace Granary.Orleans.Tests.Moving;
@@ -70,6 +72,38 @@ public sealed class GranaryMoveTests(BothServers servers) : MoveTests(servers)
 
         async Task<string> Failure<T>(Action<ISiloBuilder> configure)
             where T : Exception => (await Assert.ThrowsAsync<T>(() => App.Start(Stage.Moved, configure))).Message;
+    }
+
+    [Fact]
+    public async Task Neither_direction_leaves_queued_items_behind_unless_they_are_abandoned()
+    {
+        await using (var old = await App.Start(Stage.Old, AddIdleQueues))
+        {
+            await Task.WhenAll(old.Counter("kept").Add(1), Publish(old));
+        }
+
+        var refusal = await Refusal(Stage.In);
+        Assert.Contains("would stay behind in the old store", refusal, StringComparison.Ordinal);
+        await App.Abandoning(refusal).Run(Stage.In, Publish, AddIdleQueues);
+        Assert.Contains("would stay behind in Granary", await Refusal(Stage.Back), StringComparison.Ordinal);
+        await App.Abandoning(refusal).Run(Stage.Back, static async back => Assert.Equal(1, await back.Counter("kept").Value()));
+
+        static void AddIdleQueues(ISiloBuilder silo) => silo.AddGranaryQueueStreams("idle").Services.Configure<StreamLifecycleOptions>(
+            "idle", static options => options.StartupState = StreamLifecycleOptions.RunState.AgentsStopped);
+
+        static Task Publish(RunningSilo silo) =>
+            silo.Host.Services.GetRequiredService<IClusterClient>().GetStreamProvider("idle").GetStream<int>("numbers", "a").OnNextAsync(1);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task An_item_with_a_due_time_is_not_left_behind_either()
+    {
+        await App.Run(Stage.In, static moving => moving.Counter("new").Add(1));
+        await using var store = new GranaryClient(App.Store);
+        await store.PutAsync($"{App.Prefix}due/items/1", "", cancellationToken: Cancellation);
+
+        Assert.Contains("due/items/1", await Refusal(Stage.Back), StringComparison.Ordinal);
     }
 
     protected override async Task<OldDatabase> StartDatabase()

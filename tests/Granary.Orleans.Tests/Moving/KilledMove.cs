@@ -12,6 +12,7 @@ namespace Granary.Orleans.Tests.Moving;
 internal sealed class KilledMove(MovingApplication application) : ILoggerProvider, ILogger
 {
     private static readonly AsyncLocal<bool> IsComparing = new();
+    private static readonly string[] KeysOfEachStart = ["/membership/", "/move/lock", "/move/returning/"];
 
     private readonly GranaryClient _store = new(application.Store);
     private List<string> _initial = [];
@@ -83,7 +84,7 @@ internal sealed class KilledMove(MovingApplication application) : ILoggerProvide
     {
         IsComparing.Value = true;
         var own = (await _store.RangeAsync(KeyRange.Prefix(application.Prefix))).KeyValues.Select(static one => $"{one.Key} {one.Value}");
-        var data = own.Where(static row => !row.Contains("/membership/") && !row.Contains("/move/lock"));
+        var data = own.Where(static row => !Array.Exists(KeysOfEachStart, row.Contains));
         return [.. data, .. await application.Old.Dump(withMembership: false)];
     }
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Security.Cryptography;
 using Granary.Orleans.Tests.Storage;
 using Granary.Orleans.Tests.Transactions;
 using Microsoft.Extensions.DependencyInjection;
@@ -80,46 +81,151 @@ public abstract class MoveTests(BothServers servers) : IAsyncLifetime
         await AwaitTick(again);
         await AwaitDelivery(again, expectedSum: 10);
         Assert.Equal(0, App.Log.CountOf("differently"));
-        Assert.Contains("has left this store", await Refusal(Stage.In), StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task Grains_are_moved_by_their_IDs_and_the_old_providers_can_then_be_removed()
+    public async Task One_call_finds_and_moves_every_state_and_the_old_providers_can_then_be_removed()
     {
         await using (var old = await App.Start(Stage.Old))
         {
-            await Task.WhenAll(OddKeys.Select(key => old.Counter(key).Add(1)));
-            await Task.WhenAll(Listener(old).Subscribe(), Ledger(old).Append(1), Book(old, 7));
+            await Task.WhenAll(OddKeys.Concat(["changed", "cleared", "gone", "read"]).Select(key => old.Counter(key).Add(1)));
+            await Task.WhenAll(old.Counter("gone").Clear(), Listener(old).Subscribe(), Ledger(old).Append(1), Book(old, 7));
             await AwaitDelivery(old, expectedSum: 5);
         }
 
+        await App.Run(Stage.In, static silo => silo.Values("read"));
+        Assert.Contains("is not finished", await Refusal(Stage.Moved), StringComparison.Ordinal);
         await using (var moving = await App.Start(Stage.In))
         {
-            var move = moving.Host.Services.GetRequiredService<GranaryMove>();
-            var counters = await App.Old.ListGrains(App.Service, "count", moving.Counter);
-            IGrain[] others = [Listener(moving), Ledger(moving), moving.Grains.GetGrain<IAccountGrain>(2), moving.Counter("stateless")];
-            var subscriptions = GrainId.Create("pubsubrendezvous", $"{MovingApplication.Streams}/numbers/listener");
-            GrainId[] interrupted = [counters[0], GrainId.Create("unknown", "1"), counters[1]];
+            await Task.WhenAll(moving.Counter("changed").Add(1), moving.Counter("cleared").Clear());
 
-            var failure = await Assert.ThrowsAsync<InvalidOperationException>(() => Move(interrupted));
-            var moved = await Move([.. counters, .. others.Select(static grain => grain.GetGrainId()), subscriptions]);
+            var report = await moving.Finish();
 
-            Assert.Contains("unknown/1: No grain class", failure.Message, StringComparison.Ordinal);
-            Assert.Equal(OddKeys.Length - 2 + 4, moved);
-            Assert.Equal(1, App.Log.CountOf($"Moving grains to Granary is complete: {OddKeys.Length + 5} checked, {moved} written"));
-
-            await move.FinishAsync(Cancellation);
+            // The others are the read counter, the listener, its subscription, the ledger and the account.
+            Assert.Equal((OddKeys.Length + 3 + 4, 0), (report.Total, report.Remaining));
+            Assert.InRange(report.Changed, 2, 3);
             await KillDatabase();
             Assert.Equal(1, await moving.Counter("new").Add(1));
-
-            Task<long> Move(GrainId[] grains) => move.MoveAsync(grains.ToAsyncEnumerable(), Cancellation);
         }
 
         await using var alone = await App.Start(Stage.Moved);
         Assert.All(await alone.Values(OddKeys), static value => Assert.Equal(1, value));
+        Assert.Equal((int[])[2, 0, 0, 1], await alone.Values("changed", "cleared", "gone", "read"));
         Assert.Equal(1, await Ledger(alone).Count());
         Assert.Equal((int[])[7], await alone.Grains.GetGrain<IAccountGrain>(2).Transfers());
         await AwaitDelivery(alone, expectedSum: 10);
+    }
+
+    [Fact]
+    public async Task A_state_that_cannot_move_keeps_the_move_from_finishing_until_it_is_abandoned()
+    {
+        await App.Run(Stage.Old, static old => Task.WhenAll(
+            old.Counter("sound").Add(1),
+            old.Storage.WriteStateAsync("count", old.Counter("wrong").GetGrainId(), new GrainState<string>("no count"))));
+
+        string key;
+        await using (var moving = await App.Start(Stage.In))
+        {
+            var report = await moving.Move.MoveAllAsync(Cancellation);
+            (key, var reason) = Assert.Single(report.RemainingStates);
+            Assert.Equal((2, 1, 1), (report.Total, report.Moved, report.Remaining));
+            Assert.Contains("cannot be deserialized", reason, StringComparison.Ordinal);
+            Assert.Contains($"1 states remain, such as {key}", await moving.RefusedFinish(), StringComparison.Ordinal);
+        }
+
+        await using var again = await (App with { Abandoned = [$"states/{key}"] }).Start(Stage.In);
+        var finished = await again.Finish();
+        Assert.Equal((2, 1, 1), (finished.Total, finished.Moved, finished.Abandoned));
+    }
+
+    [Fact]
+    public async Task A_second_attempt_after_a_rollback_starts_over_once()
+    {
+        await App.Run(Stage.Old, static old => Task.WhenAll(old.Counter("changed").Add(1), old.Counter("cleared").Add(1)));
+        await App.Run(Stage.In, static first => Task.WhenAll(first.Values("changed", "cleared"), first.Counter("lost").Add(1)));
+        await App.Run(Stage.Old, static old => Task.WhenAll(
+            old.Counter("changed").Add(1), old.Counter("cleared").Clear(), old.Reminded("begun").Begin(Hour)));
+
+        Assert.Contains("GranaryMoveOptions.Attempt to 2", await Refusal(Stage.In), StringComparison.Ordinal);
+        var second = App with { Attempt = 2 };
+        await using (var moving = await second.Start(Stage.In))
+        {
+            Assert.Equal((int[])[2, 0, 0], await moving.Values("changed", "cleared", "lost"));
+            Assert.Equal(["begun"], await moving.RemindedKeys());
+            await moving.Counter("changed").Add(1);
+        }
+
+        // The setting has acted, so it does not give up the second attempt to a stray old silo.
+        await App.Run(Stage.Old, static old => old.Counter("stray").Add(1));
+        var refusal = await Refusal(Stage.In, second);
+        Assert.Contains("GranaryMoveOptions.Attempt to 3", refusal, StringComparison.Ordinal);
+        await using var kept = await second.Abandoning(refusal).Start(Stage.In);
+        Assert.Equal((int[])[3, 1], await kept.Values("changed", "stray"));
+    }
+
+    [Fact]
+    public async Task The_way_back_has_the_clears_of_silos_without_the_move_and_writes_nothing_else()
+    {
+        await App.Run(Stage.Old, static old => Task.WhenAll(OddKeys.Append("kept").Select(key => old.Counter(key).Add(1))));
+        await App.Run(Stage.In, static moving => moving.Finish());
+        await App.Run(Stage.Moved, static alone => Task.WhenAll(OddKeys.Select(key => alone.Counter(key).Clear())));
+
+        await using var back = await App.Start(Stage.Back);
+
+        Assert.All(await back.Values(OddKeys), static value => Assert.Equal(0, value));
+        Assert.Equal(1, await back.Counter("kept").Value());
+        Assert.Equal(1, App.Log.CountOf("Copying states to the old provider 'Default' is complete: 0 checked"));
+    }
+
+    [Fact]
+    public async Task A_dry_run_beside_the_old_release_finds_duplicates_and_a_small_quota_and_changes_nothing()
+    {
+        await using var small = await Server.Start(Product.Granary, Cancellation, "--engine=memory", "--quota-backend-bytes=1MiB");
+        await using var old = await App.Start(Stage.Old);
+        await Task.WhenAll(old.Counter("one").Add(1), old.Counter("twin").Add(1), old.Counter("two").Add(2));
+        await old.Grains.GetGrain<IBinderGrain>("large").Fill(1 << 20);
+        var before = await App.Old.Dump(withMembership: false);
+
+        var sound = await App.DryRun();
+        var report = await (App with { Store = small.Address }).DryRun(static silo =>
+            silo.AddGranaryIndex<CounterGrain.Count>("number", static count => count.Number, unique: true));
+
+        Assert.Equal((4, 4, 0), (sound.Total, sound.Moved, sound.Problems.Count));
+        Assert.Contains("FinishAsync will take about 1 s", sound.ToString(), StringComparison.Ordinal);
+        Assert.Collection(
+            report.Problems,
+            static problem => Assert.Matches("would have 1 duplicates, such as in .*twin", problem),
+            static problem => Assert.Contains("needs a quota of 2 MiB, and has 1.", problem, StringComparison.Ordinal));
+        Assert.Equal(before, await App.Old.Dump(withMembership: false));
+        await using var store = new GranaryClient(App.Store);
+        Assert.Empty((await store.RangeAsync(KeyRange.Prefix(App.Prefix), cancellationToken: Cancellation)).KeyValues);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_full_store_still_allows_clears_and_the_way_back()
+    {
+        await using var small = await Server.Start(
+            Product.Granary, Cancellation, "--quota-backend-bytes=1MiB", "--auto-compaction-mode=adaptive");
+        await using var store = new GranaryClient(small.Address);
+        var full = App with { Store = small.Address };
+        await App.Run(Stage.Old, static old => Task.WhenAll(
+            ((string[])["moved", "unmoved", "kept", "later", "changed"]).Select(key => old.Counter(key).Add(1))));
+        await using (var moving = await full.Start(Stage.In))
+        {
+            await Task.WhenAll(moving.Values("moved"), moving.Counter("changed").Add(1));
+            await Fill(store);
+            Assert.Equal((int[])[1, 1], await moving.Values("kept", "later"));
+            await moving.Counter("unmoved").Clear();
+            await moving.Counter("moved").Clear();
+
+            await store.DeleteAsync(KeyRange.Prefix("filler/"), cancellationToken: Cancellation);
+            Assert.Equal(2, await moving.Counter("later").Add(1));
+            await Fill(store);
+        }
+
+        await using var back = await full.Start(Stage.Back);
+        Assert.Equal((int[])[0, 0, 1, 2, 2], await back.Values("moved", "unmoved", "kept", "later", "changed"));
     }
 
     [Fact]
@@ -206,11 +312,11 @@ public abstract class MoveTests(BothServers servers) : IAsyncLifetime
             await Task.WhenAll(old.Reminded("ended").Begin(Hour), old.Reminded("kept").Begin(Hour));
         }
 
-        // The phase, the reminders and their record; two moves, a write, a tombstone and a deletion; two changes of reminders.
+        // The record, the reminders and their mark; two moves, a write, a tombstone and a deletion; two changes of reminders.
         Assert.InRange(await CountKills(Stage.In), 10, 11);
 
-        // A clear, a write, two changes of reminders, and the record.
-        Assert.Equal(5, await CountKills(Stage.Back));
+        // The record, a clear, a write, two changes of reminders, and the completion.
+        Assert.Equal(6, await CountKills(Stage.Back));
         await using var again = await App.Start(Stage.Old);
         Assert.Equal((int[])[2, 0, 1], await again.Values("changed", "cleared", "unread"));
         Assert.Equal(["begun", "kept"], await again.RemindedKeys());
@@ -240,6 +346,22 @@ public abstract class MoveTests(BothServers servers) : IAsyncLifetime
     {
         await Listener(silo).Publish(5);
         await Eventually.Holds("the item arrives", async () => await Listener(silo).Sum() == expectedSum, Generous, Cancellation);
+    }
+
+    // Until not even the smallest key fits.
+    private static async Task Fill(GranaryClient store)
+    {
+        for (var bytes = 1 << 16; bytes > 0;)
+        {
+            try
+            {
+                await store.PutAsync($"filler/{Guid.NewGuid():N}", RandomNumberGenerator.GetBytes(bytes), cancellationToken: Cancellation);
+            }
+            catch (GranaryException full) when (full.Reason == FailureReason.StoreFull)
+            {
+                bytes /= 4;
+            }
+        }
     }
 
     // As a duplicate activation would, which Orleans replaces after a conflict.

@@ -7,6 +7,7 @@ using Microsoft.Extensions.Logging;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Runtime;
 using static Granary.Orleans.Tests.ComparedStores;
 
 namespace Granary.Orleans.Tests.Moving;
@@ -33,9 +34,22 @@ public sealed record MovingApplication(OldDatabase Old, string Store, string Ser
 
         /// <summary>The old providers, and the way back.</summary>
         Back,
+
+        /// <summary>The old providers, and another storage that is Granary's, without a move.</summary>
+        Mixed,
     }
 
     public RecordedLog Log { get; } = new();
+
+    public int Attempt { get; init; } = 1;
+
+    public string[] Abandoned { get; init; } = [];
+
+    /// <summary>ADO.NET cannot tell the counters from the other grains that have their kind of state.</summary>
+    public Func<IReadOnlyList<GrainId>, GrainId?>? ChooseGrain { get; init; } = static likely =>
+        likely.Select(static grain => (GrainId?)grain).FirstOrDefault(static grain => $"{grain?.Type}" == "counter");
+
+    public string[] Storages { get; init; } = [];
 
     public string Prefix => $"orleans/{Service}/";
 
@@ -58,6 +72,7 @@ public sealed record MovingApplication(OldDatabase Old, string Store, string Ser
             {
                 Stage.In or Stage.Rehearsal => silo.MoveToGranary(ConfigureMove),
                 Stage.Back => silo.MoveBackFromGranary(ConfigureMove),
+                Stage.Mixed => silo.AddGranaryGrainStorage("extra"),
                 _ => silo,
             };
         });
@@ -67,7 +82,29 @@ public sealed record MovingApplication(OldDatabase Old, string Store, string Ser
         {
             move.IsRehearsal = stage == Stage.Rehearsal;
             move.OldStore = Old.Kind == Kind.Granary ? Old.Connection : null;
+            move.Attempt = Attempt;
+            move.ChooseGrain = ChooseGrain;
+            Array.ForEach(Abandoned, move.Abandoned.Add);
+            Array.ForEach(Storages, move.Storages.Add);
         }
+    }
+
+    /// <summary>Follows the remedy that gives something up.</summary>
+    public MovingApplication Abandoning(string refusal) =>
+        this with { Abandoned = [.. Abandoned, refusal.Split("\" to GranaryMoveOptions.Abandoned")[0].Split('"')[^1]] };
+
+    public async Task<GranaryMoveReport> DryRun(Action<ISiloBuilder>? configure = null)
+    {
+        var host = Build(Stage.In, LoopbackPorts.Take(), configure);
+        await using var disposal = (IAsyncDisposable)host;
+        return await host.Services.GetRequiredService<GranaryMove>().DryRunAsync(TestContext.Current.CancellationToken);
+    }
+
+    /// <summary>Starts a silo, runs a step in it, and stops it.</summary>
+    public async Task Run(Stage stage, Func<RunningSilo, Task> step, Action<ISiloBuilder>? configure = null)
+    {
+        await using var silo = await Start(stage, configure);
+        await step(silo);
     }
 
     public async Task<RunningSilo> Start(Stage stage, Action<ISiloBuilder>? configure = null, int? port = null)

@@ -1,4 +1,5 @@
 using Granary.Orleans.Moving;
+using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
@@ -43,7 +44,7 @@ public sealed class MovingGrainStorageTests(BothServers servers)
     {
         await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
         _old.State = new Blob([1]);
-        _old.DuringNextRead = () => client.PutAsync(new MoveKeys(_cluster).Finished, default);
+        _old.DuringNextRead = () => client.PutAsync(new MoveKeys(_cluster).Finished(new MovedData("Default")), default);
 
         Assert.False((await Read(Storage(client))).RecordExists);
     }

@@ -1,9 +1,6 @@
-using System.Globalization;
 using Microsoft.Extensions.Hosting;
 using Npgsql;
-using Orleans;
 using Orleans.Hosting;
-using Orleans.Runtime;
 using StackExchange.Redis;
 using static Granary.Orleans.Tests.ComparedStores;
 
@@ -53,7 +50,7 @@ public sealed record OldDatabase(Kind Kind, string Connection)
         }
         else if (Kind == Kind.AdoNet)
         {
-            foreach (var table in (string[])["states", "reminders", .. withMembership ? MembershipTables : []])
+            foreach (var table in (string[])["OrleansStorage", "reminders", .. withMembership ? MembershipTables : []])
             {
                 rows.AddRange(await Query($"SELECT t::text FROM {table} t", row => $"{table} {row.GetString(0)}"));
             }
@@ -66,33 +63,6 @@ public sealed record OldDatabase(Kind Kind, string Connection)
 
         return [.. rows.Where(row => withMembership || !row.Contains("members", StringComparison.Ordinal)).Order(StringComparer.Ordinal)];
     }
-
-    /// <summary>Lists the grains that have a state of that name, by the recipes of the guide.</summary>
-    public async Task<List<GrainId>> ListGrains(string service, string stateName, Func<string, IGrain> grainOfKey)
-    {
-        if (Kind == Kind.Redis)
-        {
-            await using var redis = await ConnectionMultiplexer.ConnectAsync(Connection);
-            var keys = await redis.GetServers()[0].KeysAsync(pattern: $"{service}/state/*/{stateName}").ToListAsync();
-            return keys.ConvertAll(key => GrainId.Parse(key.ToString()[$"{service}/state/".Length..^$"/{stateName}".Length]));
-        }
-
-        if (Kind == Kind.AdoNet)
-        {
-            return await Query(
-                $"SELECT n0, n1, nullif(extension, '') FROM states WHERE service = '{service}' AND type = '{stateName}'",
-                row => grainOfKey(KeyOf(row.GetInt64(0), row.GetInt64(1), row[2] as string)).GetGrainId());
-        }
-
-        await using var client = new GranaryClient(Connection);
-        var prefix = $"orleans/{service}/storage/Default/{stateName}/";
-        var states = (await client.RangeAsync(KeyRange.Prefix(prefix))).KeyValues.Select(static one => one.Key.ToString());
-        return [.. states.Select(key => GrainId.Parse(key[prefix.Length..^"/state".Length]))];
-    }
-
-    private static string KeyOf(long n0, long n1, string? text) => text ?? (n0 == 0
-        ? n1.ToString("X", CultureInfo.InvariantCulture)
-        : $"{new Guid([.. BitConverter.GetBytes(n0), .. BitConverter.GetBytes(n1)]):N}");
 
     private async Task<List<T>> Query<T>(string sql, Func<NpgsqlDataReader, T> read)
     {

@@ -16,6 +16,12 @@ public sealed class RunningSilo(IHost host) : IAsyncDisposable
 
     public IReminderTable Reminders => host.Services.GetRequiredService<IReminderTable>();
 
+    public GranaryMove Move => host.Services.GetRequiredService<GranaryMove>();
+
+    public Task<GranaryMoveReport> Finish() => Move.FinishAsync(TestContext.Current.CancellationToken);
+
+    public async Task<string> RefusedFinish() => (await Assert.ThrowsAsync<InvalidOperationException>(Finish)).Message;
+
     public ICounterGrain Counter(string key) => Grains.GetGrain<ICounterGrain>(key);
 
     public IRemindedGrain Reminded(string key) => Grains.GetGrain<IRemindedGrain>(key);

@@ -233,27 +233,29 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Queries_are_refused_until_a_move_has_finished_and_then_have_the_moved_states()
+    public async Task Queries_and_unique_values_are_refused_until_a_move_has_finished_and_then_have_the_moved_states()
     {
         await using var old = await Server.Start(Product.Granary, Cancellation);
         await using var oldStore = new GranaryClient(old.Address);
         await _cluster.AddSilo(silo => silo.Services.AddSingleton<IGranaryClient>(oldStore));
         await Task.WhenAll(((string[])["a", "b"]).Select(key => _cluster.Save(key, new Account { Email = "same" })));
+        await _cluster.Save("d", new Account { Email = "unmoved" });
         await _cluster.Redeploy(silo =>
         {
             AccountCluster.AddIndexes(silo);
             silo.MoveToGranary(move => move.OldStore = old.Address);
         });
         await _cluster.In("a", static _ => Task.CompletedTask);
-        await AwaitStatus("email", "FinishAsync");
+        await AwaitStatus("email", "FinishAsync, which takes about 1 s for 3 states");
+        await Assert.ThrowsAsync<IndexNotReadyException>(() => _cluster.Save("c", new Account { Email = "unmoved" }));
         await Assert.ThrowsAsync<IndexNotReadyException>(() => _cluster.States().List<Account>(typeof(UserGrain)).Keys());
 
-        await _cluster.In("b", static _ => Task.CompletedTask);
         await _cluster.Services.GetRequiredService<GranaryMove>().FinishAsync(Cancellation);
 
         await _cluster.AwaitIndex("email");
         Assert.Equal(["a", "b"], await _cluster.States().Find<Account>("email", "same").Keys());
         await AwaitStatus("email", "several states have the same value");
+        await Assert.ThrowsAsync<UniqueIndexException>(() => _cluster.Save("c", new Account { Email = "unmoved" }));
         await _cluster.Stop(_cluster.Hosts[0]);
     }
 

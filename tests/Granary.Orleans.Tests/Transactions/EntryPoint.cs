@@ -22,6 +22,11 @@ internal static class EntryPoint
             return 0;
         }
 
+        if (args is ["move-step", .. var step])
+        {
+            return await Moving.KilledStep.Run(step);
+        }
+
         if (args is ["queues"])
         {
             return Queues.OrleansVersionTests.AddQueues();

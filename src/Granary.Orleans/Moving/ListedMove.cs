@@ -1,0 +1,159 @@
+using Granary.Client;
+using Granary.Orleans.Batching;
+using Granary.Orleans.Moving.Listing;
+using Granary.Orleans.Moving.Phases;
+using Granary.Orleans.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Moving;
+
+/// <summary>Moves all states that the listing of one old storage has, and reads each back.</summary>
+/// <remarks>It keeps the rules of <see cref="MovingGrainStorage"/>, so grains can move, change and clear their states meanwhile.</remarks>
+internal sealed class ListedMove
+{
+    // Enough to fill the batches of reads and writes.
+    private const int Concurrency = 256;
+
+    private readonly StoragePair _storages;
+    private readonly OldStates _states;
+    private readonly MoveTally _tally;
+    private readonly IServiceProvider _services;
+    private readonly IGranaryClient _client;
+    private readonly MoveKeys _keys;
+    private readonly PayloadConverter _converter;
+    private readonly RowReader _reader;
+    private readonly GranaryGrainStorage _verbatim;
+    private readonly Condition _isUnfinished;
+
+    public ListedMove(StoragePair storages, OldStates states, MoveTally tally, IServiceProvider services)
+    {
+        _storages = storages;
+        _states = states;
+        _tally = tally;
+        _services = services;
+        _client = services.GetRequiredService<IGranaryClient>();
+        _keys = services.GetRequiredService<MoveKeys>();
+        _converter = services.GetRequiredService<OldListings>().ConverterOf(storages);
+        _reader = new RowReader(services.GetRequiredService<GranaryMoveOptions>(), states, _converter, tally);
+        _isUnfinished = When.IsMissing(_keys.Finished(storages.Data));
+        var pieceBytes = services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(storages.Name).PieceBytes;
+        var options = new GranaryGrainStorageOptions { PieceBytes = pieceBytes, GrainStorageSerializer = new Verbatim() };
+        var noExtensions = Array.Empty<IStateExtension>();
+        _verbatim = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, storages.Name, options, noExtensions);
+    }
+
+    public async Task Run(long expected, ILogger logger, CancellationToken cancellationToken)
+    {
+        var taken = new Lazy<Task<HashSet<UInt128>>>(() => ReadTakenRows(cancellationToken));
+        await new BulkCopy($"Moving the states of '{_storages.Name}' to Granary", logger) { Concurrency = Concurrency, Expected = expected }
+            .Run(_states.List(withPayloads: true, cancellationToken), (row, token) => Move(row, taken, token), cancellationToken);
+    }
+
+    private async Task<bool> Move(OldRow row, Lazy<Task<HashSet<UInt128>>> taken, CancellationToken cancellationToken)
+    {
+        var attribution = _states.Attribute(row);
+        if (attribution.IsOutside(_storages.Name))
+        {
+            return false;
+        }
+
+        // A grain that has read the row is its owner, even if the application would choose another.
+        var owner = _reader.OwnerOf(attribution);
+        var rows = attribution.Owners.Select(one => _states.RowOf(one.StateName, one.Grain)).Append(row.Key);
+        var isTaken = attribution.Doubt is not null && (await taken.Value).Overlaps(rows.Select(Hashes.Of));
+        if (isTaken && !await Exists(owner, cancellationToken))
+        {
+            _tally.CountChanged();
+            return false;
+        }
+
+        if (owner is null)
+        {
+            _reader.CountUnknownOwner(row, attribution);
+            return false;
+        }
+
+        return owner.Storage == _storages.Name && await Move(row, owner, cancellationToken);
+    }
+
+    private async Task<bool> Move(OldRow row, RowOwner owner, CancellationToken cancellationToken)
+    {
+        var key = KeyOf(owner);
+        var tombstone = _keys.Tombstone(_storages.Name, owner.StateName, owner.Grain);
+        var stored = await _verbatim.Read(key, cancellationToken);
+        var (expected, hasMoved) = (row.Payload, false);
+        if (stored is null)
+        {
+            if (_reader.Convert(row, owner) is not var (value, _))
+            {
+                return false;
+            }
+
+            expected = value;
+            hasMoved = await TryWrite(owner, value, tombstone, cancellationToken);
+            stored = await _verbatim.Read(key, cancellationToken);
+        }
+
+        if (stored is not null && stored.Value == expected)
+        {
+            _tally.CountMoved();
+        }
+        else if (stored is { Version: > 1 } || await StoreBatcher.Of(_client).Get(tombstone, cancellationToken) is not null)
+        {
+            _tally.CountChanged();
+        }
+        else if (stored is not null && (owner.Type is null || _converter.MayBeEqual(owner.Type, row.Payload, stored.Value)))
+        {
+            _tally.CountMoved();
+        }
+        else
+        {
+            _tally.CountRemaining(row, "Granary has another value, which its grain has not written since it moved. Save it in its grain.");
+        }
+
+        return hasMoved;
+    }
+
+    private Bytes KeyOf(RowOwner owner) => StoredState.KeyOf(_verbatim, owner.StateName, owner.Grain);
+
+    private async Task<bool> Exists(RowOwner? owner, CancellationToken cancellationToken) =>
+        owner is not null && await _verbatim.Read(KeyOf(owner), cancellationToken) is not null;
+
+    private async Task<bool> TryWrite(RowOwner owner, Bytes value, string tombstone, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var state = new GrainState<BinaryData>(new BinaryData(value.Memory));
+            Condition[] guards = [When.IsMissing(tombstone), _isUnfinished];
+            await _verbatim.WriteStateAsync(owner.StateName, owner.Grain, state, guards, cancellationToken);
+            return true;
+        }
+        catch (InconsistentStateException)
+        {
+            // Its grain has moved or cleared it.
+            return false;
+        }
+    }
+
+    // The rows for which Granary has a state or a tombstone, in any storage that may share this database.
+    private async Task<HashSet<UInt128>> ReadTakenRows(CancellationToken cancellationToken)
+    {
+        var siblings = _states.Storage.Siblings.Select(_services.GetRequiredService<MovedStorages>().Find).OfType<StoragePair>();
+        return await siblings.ToAsyncEnumerable()
+            .SelectMany(pair => StoredState.List(_client, pair.Own, withValues: false, cancellationToken)
+                .Concat(StoredState.List(_client, _keys.TombstonesOf(pair.Name), suffix: "", withValues: false, cancellationToken)))
+            .Select(state => Hashes.Of(_states.RowOf(state.Name, state.Grain)))
+            .ToHashSetAsync(comparer: null, cancellationToken);
+    }
+
+    private sealed class Verbatim : IGrainStorageSerializer
+    {
+        public BinaryData Serialize<T>(T? input) => (BinaryData)(object)input!;
+
+        public T Deserialize<T>(BinaryData input) => (T)(object)input;
+    }
+}

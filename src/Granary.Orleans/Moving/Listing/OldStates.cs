@@ -1,0 +1,42 @@
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Moving.Listing;
+
+/// <summary>Reads all states of one old grain storage directly from its database. Orleans' interface has no listing.</summary>
+internal abstract class OldStates(ListedStorage storage)
+{
+    public ListedStorage Storage => storage;
+
+    /// <summary>Two storages with an equal value certainly share their rows.</summary>
+    public abstract object Database { get; }
+
+    /// <summary>Returns the <see cref="OldRow.Key"/> of the row in which the provider stores a state.</summary>
+    public abstract string RowOf(string stateName, GrainId grain);
+
+    /// <summary>Returns false if the application has changed how the provider stores its rows.</summary>
+    public virtual Task<bool> CanList(CancellationToken cancellationToken) => Task.FromResult(true);
+
+    /// <summary>Lists each row once, over a connection of its own. Without payloads, it may include cleared states.</summary>
+    public abstract IAsyncEnumerable<OldRow> List(bool withPayloads, CancellationToken cancellationToken);
+
+    public abstract Attribution Attribute(OldRow row);
+}
+
+/// <summary>What a listing needs to know of the silo.</summary>
+/// <param name="Name">The name of the grain storage.</param>
+/// <param name="Siblings">All storages with that class of provider, this one included. Any of them may share its database.</param>
+/// <param name="Classes">The silo's grain classes.</param>
+internal sealed record ListedStorage(string Name, IReadOnlyList<string> Siblings, GrainClasses Classes)
+{
+    /// <summary>If it is not null, a listing leaves out the states of all other classes.</summary>
+    public List<GrainClass>? SoleUsers { get; } = Classes.SoleUsersOf(Name);
+
+    /// <summary>Whether a state that no class declares may belong to another storage.</summary>
+    public bool HasRival { get; } = Siblings.Any(other => other != Name && Classes.SoleUsersOf(other) is null);
+
+    /// <summary>Returns the declared states of a grain that would be stored under a name in this kind of database.</summary>
+    public IEnumerable<RowOwner> OwnersOf(string stateName, GrainId grain) => Classes.StatesOf(grain)
+        .Where(state => state.Name == stateName && Siblings.Contains(state.Storage))
+        .Select(state => new RowOwner(state.Storage, stateName, grain, state.Type))
+        .Distinct();
+}

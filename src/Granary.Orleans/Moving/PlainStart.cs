@@ -1,0 +1,55 @@
+using Granary.Client;
+using Granary.Orleans.Moving.Listing;
+using Granary.Orleans.Moving.Phases;
+using Granary.Orleans.Storage;
+using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Moving;
+
+/// <summary>Refuses a silo without a move if its providers do not have the newest data.</summary>
+internal sealed class PlainStart(IOptions<ClusterMembershipOptions> membership, IServiceProvider services, ILogger<PlainStart> logger)
+    : ILifecycleParticipant<ISiloLifecycle>
+{
+    public static void AddTo(IServiceCollection services)
+    {
+        services.TryAddSingleton<MoveKeys>();
+        services.TryAddSingleton<DeclaredStates>();
+        services.TryAddSingleton<GrainClasses>();
+        services.TryAddSingleton(provider => ActivatorUtilities.CreateInstance<StartVerdicts>(provider, services));
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, PlainStart>());
+    }
+
+    public void Participate(ISiloLifecycle lifecycle)
+    {
+        if (services.GetService<MovedStorages>() is null)
+        {
+            lifecycle.Subscribe(nameof(PlainStart), MoveInStart.Stage, token =>
+                StartRetries.Run(() => Check(token), StartRetries.IsOutage, membership.Value.MaxJoinAttemptTime, logger, token));
+        }
+    }
+
+    private async Task<bool> Check(CancellationToken cancellationToken)
+    {
+        MoveProgress progress;
+        try
+        {
+            var client = services.GetRequiredService<IGranaryClient>();
+            progress = await MoveProgress.Read(client, services.GetRequiredService<MoveKeys>(), cancellationToken);
+        }
+        catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
+        {
+            // A user who is limited to the keys of some providers cannot have made a move.
+            return true;
+        }
+
+        await services.GetRequiredService<StartVerdicts>().Judge(progress, ProviderRole.Granary, moved: [], cancellationToken);
+        return true;
+    }
+}
