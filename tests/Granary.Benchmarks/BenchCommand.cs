@@ -51,6 +51,7 @@ internal static class BenchCommand
         CompareCommand.CreateQueues(),
         CompareCommand.CreateMessages(),
         CompareCommand.CreateIndexes(),
+        CompareCommand.CreateMove(),
         ApplicationCommands.CreateGrains(),
         ApplicationCommands.CreateRecovery(),
         StoresCommand.Create(),

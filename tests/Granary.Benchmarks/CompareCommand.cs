@@ -338,6 +338,12 @@ internal static class CompareCommand
                 new IndexComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 100_000 : 1_000_000, report).Run(token));
     }
 
+    public static Command CreateMove() => MeasuringCommand.Create(
+        "move",
+        "Measure each step of a move of 200,000 grains from Redis into an embedded store, and back.",
+        [],
+        static (_, quick, report, token) => new MoveBenchmark(quick ? 20_000 : 200_000, report).Run(token));
+
     public static Command CreateQueues()
     {
         var rounds = RoundsOption();

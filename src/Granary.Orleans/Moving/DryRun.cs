@@ -20,7 +20,7 @@ internal sealed class DryRun(
     IServiceProvider services,
     ILogger<DryRun> logger)
 {
-    // Beyond its key and its value.
+    // Beyond its key and its value. The estimate assumes that nothing compresses.
     private const int BytesPerKey = 64;
     private const int BytesPerReminder = 200;
     private const long DefaultQuotaBytes = 2L << 30;
@@ -134,12 +134,12 @@ internal sealed class DryRun(
         if (isTooSmall && !quota.GrowsWithDisk)
         {
             _tally.Problems.Add(
-                $"The store needs a quota of {mebibytes} MiB, and has {quota.Bytes >> 20}. Raise Granary:QuotaBackendBytes " +
+                $"The store may need a quota of {mebibytes} MiB, and has {quota.Bytes >> 20}. Raise Granary:QuotaBackendBytes " +
                 "(--quota-backend-bytes).");
         }
         else
         {
-            _tally.Notes.Add($"The store needs a quota of {mebibytes} MiB{(isTooSmall ? ", and so a disk of four times that" : "")}.");
+            _tally.Notes.Add($"The store may need a quota of {mebibytes} MiB{(isTooSmall ? ", and so a disk of four times that" : "")}.");
         }
     }
 

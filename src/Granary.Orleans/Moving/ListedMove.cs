@@ -48,12 +48,12 @@ internal sealed class ListedMove
 
     public async Task Run(long expected, ILogger logger, CancellationToken cancellationToken)
     {
-        var taken = new Lazy<Task<HashSet<UInt128>>>(() => ReadTakenRows(cancellationToken));
+        var taken = await ReadTakenRows(cancellationToken);
         await new BulkCopy($"Moving the states of '{_storages.Name}' to Granary", logger) { Concurrency = Concurrency, Expected = expected }
             .Run(_states.List(withPayloads: true, cancellationToken), (row, token) => Move(row, taken, token), cancellationToken);
     }
 
-    private async Task<bool> Move(OldRow row, Lazy<Task<HashSet<UInt128>>> taken, CancellationToken cancellationToken)
+    private async Task<bool> Move(OldRow row, HashSet<UInt128> taken, CancellationToken cancellationToken)
     {
         var attribution = _states.Attribute(row);
         if (attribution.IsOutside(_storages.Name))
@@ -64,8 +64,8 @@ internal sealed class ListedMove
         // A grain that has read the row is its owner, even if the application would choose another.
         var owner = _reader.OwnerOf(attribution);
         var rows = attribution.Owners.Select(one => _states.RowOf(one.StateName, one.Grain)).Append(row.Key);
-        var isTaken = attribution.Doubt is not null && (await taken.Value).Overlaps(rows.Select(Hashes.Of));
-        if (isTaken && !await Exists(owner, cancellationToken))
+        var isTaken = rows.Any(key => taken.Contains(Hashes.Of(key)));
+        if (isTaken && attribution.Doubt is not null && !await Exists(owner, cancellationToken))
         {
             _tally.CountChanged();
             return false;
@@ -77,14 +77,14 @@ internal sealed class ListedMove
             return false;
         }
 
-        return owner.Storage == _storages.Name && await Move(row, owner, cancellationToken);
+        return owner.Storage == _storages.Name && await Move(row, owner, isTaken, cancellationToken);
     }
 
-    private async Task<bool> Move(OldRow row, RowOwner owner, CancellationToken cancellationToken)
+    private async Task<bool> Move(OldRow row, RowOwner owner, bool isTaken, CancellationToken cancellationToken)
     {
         var key = KeyOf(owner);
         var tombstone = _keys.Tombstone(_storages.Name, owner.StateName, owner.Grain);
-        var stored = await _verbatim.Read(key, cancellationToken);
+        var stored = isTaken ? await _verbatim.Read(key, cancellationToken) : null;
         var (expected, hasMoved) = (row.Payload, false);
         if (stored is null)
         {

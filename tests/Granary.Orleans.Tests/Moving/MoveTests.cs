@@ -195,7 +195,7 @@ public abstract class MoveTests(BothServers servers) : IAsyncLifetime
         Assert.Collection(
             report.Problems,
             static problem => Assert.Matches("would have 1 duplicates, such as in .*twin", problem),
-            static problem => Assert.Contains("needs a quota of 2 MiB, and has 1.", problem, StringComparison.Ordinal));
+            static problem => Assert.Contains("need a quota of 2 MiB, and has 1.", problem, StringComparison.Ordinal));
         Assert.Equal(before, await App.Old.Dump(withMembership: false));
         await using var store = new GranaryClient(App.Store);
         Assert.Empty((await store.RangeAsync(KeyRange.Prefix(App.Prefix), cancellationToken: Cancellation)).KeyValues);
