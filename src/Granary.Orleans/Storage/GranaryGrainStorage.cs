@@ -82,15 +82,20 @@ internal sealed class GranaryGrainStorage(
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
-    public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken) =>
+        Clear(stateName, grainId, grainState, part: null, cancellationToken);
+
+    /// <summary>Clears a state in one txn with another write. Returns false if an extension has deferred the clear.</summary>
+    public async Task<bool> Clear<T>(
+        string stateName, GrainId grainId, IGrainState<T> grainState, StoreWrite? part, CancellationToken cancellationToken)
     {
-        var keys = KeysOf(stateName, grainId);
+        var keys = KeysOf(stateName, grainId) with { Further = part };
         var change = new StateChange<T>(this, keys.State, keys.Name, grainId, grainState, ChangeKind.Clear);
         if (IsDeferred(change))
         {
             grainState.State = activators.GetActivator<T>().Create();
             grainState.RecordExists = false;
-            return;
+            return false;
         }
 
         var further = Begin(change);
@@ -107,6 +112,7 @@ internal sealed class GranaryGrainStorage(
         await Replace(keys, etag, new StoreWrite(keys.State, ValueBytes: 0, Op.Delete(keys.State)), cancellationToken);
         further?.ForEach(static one => one.OnStored(etag: null));
         Reset(grainState);
+        return true;
     }
 
     /// <summary>Returns a state's key-value, with the content of its chunks if it has any.</summary>
