@@ -112,7 +112,7 @@ internal sealed class DryRun(
         else if (owner.Storage == pair.Name && reader.Convert(row, owner) is var (value, state))
         {
             _tally.CountMoved();
-            var keyBytes = StoredState.KeyOf(pair.Own, owner.StateName, owner.Grain).Length + BytesPerKey;
+            var keyBytes = pair.Own.KeyOf(owner.StateName, owner.Grain).Length + BytesPerKey;
             var entries = _indexes.Sum(index => index.Value.Add(index.Key, row, state));
             Interlocked.Add(ref _bytes, value.Length + keyBytes + (entries * 2L * keyBytes));
         }

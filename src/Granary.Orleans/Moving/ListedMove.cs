@@ -118,7 +118,7 @@ internal sealed class ListedMove
         return hasMoved;
     }
 
-    private Bytes KeyOf(RowOwner owner) => StoredState.KeyOf(_verbatim, owner.StateName, owner.Grain);
+    private Bytes KeyOf(RowOwner owner) => _verbatim.KeyOf(owner.StateName, owner.Grain);
 
     private async Task<bool> Exists(RowOwner? owner, CancellationToken cancellationToken) =>
         owner is not null && await _verbatim.Read(KeyOf(owner), cancellationToken) is not null;

@@ -85,8 +85,8 @@ internal sealed class MoveObstacles(
         from pair in storages.All
         from setting in ExpirySettings
         where pair.OldOptions.Any(one => one.Property(setting) is TimeSpan)
-        select $"The old provider '{pair.Name}' has {setting}, and that expiry would end in Granary. Leave the storage out of " +
-            $"{nameof(GranaryMoveOptions)}.{nameof(options.Storages)}, or remove the setting to keep its states.";
+        select $"The old provider '{pair.Name}' has {setting}, and that expiry would end in Granary. Replace the setting with " +
+            $"AddGranaryExpiry, or leave the storage out of {nameof(GranaryMoveOptions)}.{nameof(options.Storages)}.";
 
     // Orleans trusts the entry of an unknown silo until its own membership table has a higher version than the entry.
     private IEnumerable<string> OfDirectories() =>

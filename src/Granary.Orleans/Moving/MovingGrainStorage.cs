@@ -28,7 +28,8 @@ internal sealed class MovingGrainStorage(
     StoragePair storages, IGranaryClient client, MoveKeys keys, OldStoreUsage usage, StoreFaultLog faults)
     : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>
 {
-    private const string UnmovedETag = "unmoved";
+    /// <summary>Of a state that is served from the old provider.</summary>
+    public const string UnmovedETag = "unmoved";
 
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
     private readonly string _finished = keys.Finished(storages.Data);
@@ -81,25 +82,41 @@ internal sealed class MovingGrainStorage(
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
         var tombstone = StoreWrite.Put(keys.Tombstone(storages.Name, stateName, grainId), RuntimeTypeNameFormatter.Format(typeof(T)));
-        var isUnmoved = grainState.ETag == UnmovedETag;
-        if (isUnmoved)
+        if (grainState.ETag == UnmovedETag)
         {
-            tombstone = tombstone with { If = [When.IsMissing(StoredState.KeyOf(storages.Own, stateName, grainId))] };
+            await ClearUnmoved(stateName, grainId, grainState, tombstone, cancellationToken);
+            return;
         }
-        else if (!HasFoundMissing(stateName, grainId, grainState))
+
+        // The ETag may be wrong, and then the tombstone must not hide a state that has not moved.
+        if (!HasFoundMissing(stateName, grainId, grainState))
         {
-            // The ETag may be wrong, and then the tombstone must not hide a state that has not moved.
             await Move<T>(stateName, grainId, cancellationToken);
         }
 
-        var written = await faults.Observe(_batcher.Write(tombstone, cancellationToken));
-        grainState.ETag = isUnmoved && written.HasSucceeded ? null : grainState.ETag;
+        await faults.Observe(_batcher.Write(tombstone, cancellationToken));
         await storages.Own.ClearStateAsync(stateName, grainId, grainState, cancellationToken);
     }
 
     /// <summary>Returns false if the state has already moved, or does not exist.</summary>
     public async Task<bool> Move<T>(string stateName, GrainId grainId, CancellationToken cancellationToken) =>
         (await ReadOrMove<T>(stateName, grainId, mayStay: false, cancellationToken)).HasMoved;
+
+    // The tombstone alone clears such a state, so it is a part of the clear's txn, which requires that the state has not moved since.
+    private async Task ClearUnmoved<T>(
+        string stateName, GrainId grainId, IGrainState<T> grainState, StoreWrite tombstone, CancellationToken cancellationToken)
+    {
+        var isCleared = false;
+        try
+        {
+            grainState.ETag = null;
+            isCleared = await faults.Observe(storages.Own.Clear(stateName, grainId, grainState, tombstone, cancellationToken));
+        }
+        finally
+        {
+            grainState.ETag ??= isCleared ? null : UnmovedETag;
+        }
+    }
 
     private bool HasFoundMissing(string stateName, GrainId grainId, object grainState) =>
         _misses.TryGetValue(grainState, out var missing) && missing == keys.Tombstone(storages.Name, stateName, grainId);

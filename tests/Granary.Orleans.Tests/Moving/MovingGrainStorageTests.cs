@@ -125,6 +125,19 @@ public sealed class MovingGrainStorageTests(BothServers servers)
         Assert.True((await Read(Storage(client))).RecordExists);
     }
 
+    [Fact]
+    public async Task A_state_that_a_full_store_could_not_take_is_not_cleared_by_a_deferred_clear()
+    {
+        await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
+        _old.State = new Blob([1]);
+        var unmoved = new GrainState<Blob>(_old.State, MovingGrainStorage.UnmovedETag) { RecordExists = true };
+
+        await Storage(client, new Deferring()).ClearStateAsync("s", Grain, unmoved);
+
+        Assert.True((await Read(Storage(client))).RecordExists);
+        await Assert.ThrowsAsync<InconsistentStateException>(() => Storage(client).ClearStateAsync("s", Grain, unmoved));
+    }
+
     private static async Task<GrainState<Blob>> Read(MovingGrainStorage storage)
     {
         var state = new GrainState<Blob>();
@@ -132,14 +145,21 @@ public sealed class MovingGrainStorageTests(BothServers servers)
         return state;
     }
 
-    private MovingGrainStorage Storage(GranaryClient client)
+    private MovingGrainStorage Storage(GranaryClient client, params IStateExtension[] extensions)
     {
         var serializer = new OrleansGrainStorageSerializer(Services.GetRequiredService<Serializer>());
         var options = new GranaryGrainStorageOptions { PieceBytes = PieceBytes, GrainStorageSerializer = serializer };
-        var own = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(Services, "Default", options, client, _cluster);
+        var own = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(Services, "Default", options, client, _cluster, extensions);
         var usage = ActivatorUtilities.CreateInstance<OldStoreUsage>(Services);
         var storages = new StoragePair("Default", own, serializer, _old);
         return new MovingGrainStorage(storages, client, new MoveKeys(_cluster), usage, StoreFaultLog.None);
+    }
+
+    private sealed class Deferring : IStateExtension
+    {
+        public bool Defers<T>(StateChange<T> change) => true;
+
+        public IFurtherOperations? Begin<T>(StateChange<T> change) => null;
     }
 
     private sealed class OldProvider : IGrainStorage

@@ -10,9 +10,6 @@ internal sealed record StoredState(KeyValue Stored, string Name, GrainId Grain)
 {
     private const string Suffix = "/state";
 
-    public static string KeyOf(GranaryGrainStorage storage, string stateName, GrainId grain) =>
-        $"{storage.Prefix}{Uri.EscapeDataString(stateName)}/{grain}{Suffix}";
-
     /// <summary>A state in chunks has an empty value.</summary>
     public static IAsyncEnumerable<StoredState> List(
         IGranaryClient client, GranaryGrainStorage storage, bool withValues, CancellationToken cancellationToken) =>
