@@ -8,6 +8,7 @@ using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Storage;
@@ -53,7 +54,9 @@ internal sealed class MoveBenchmark(int grains, Report report)
 
     private static void MoveIn(ISiloBuilder silo) => silo.UseGranary().MoveToGranary();
 
-    private static void MoveBack(ISiloBuilder silo) => silo.UseGranary().MoveBackFromGranary();
+    // A handler, which another benchmark has, cannot keep its state in Redis.
+    private static void MoveBack(ISiloBuilder silo) => silo.UseGranary().MoveBackFromGranary().Services
+        .PostConfigure<GrainTypeOptions>(static grains => grains.Classes.Remove(typeof(HandlingCounterGrain)));
 
     private static GranaryMove MoveOf(IServiceProvider services) => services.GetRequiredService<GranaryMove>();
 
