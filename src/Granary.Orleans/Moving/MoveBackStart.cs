@@ -11,7 +11,7 @@ namespace Granary.Orleans.Moving;
 
 /// <summary>Copies everything to the old providers before the first silo serves from them.</summary>
 /// <remarks>
-/// No grain runs during a start, so the copy needs no snapshot. Every refusal precedes its first write. It changes no data in Granary, so
+/// No grain runs during a start, so the copy needs no snapshot. Its checks precede its first write. It changes no data in Granary, so
 /// until it has recorded its completion, it can be repeated, and the application can also return to Granary.
 /// </remarks>
 internal sealed partial class MoveBackStart(
