@@ -49,6 +49,7 @@ internal static class BenchCommand
         CompareCommand.CreateInProcess(),
         CompareCommand.CreateOrleans(),
         CompareCommand.CreateQueues(),
+        CompareCommand.CreateRequests(),
         CompareCommand.CreateMessages(),
         CompareCommand.CreateIndexes(),
         CompareCommand.CreateMove(),

@@ -3,6 +3,7 @@ using Granary.Benchmarks.Adversity;
 using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Profiles;
 using Granary.Benchmarks.Providers;
+using Granary.Benchmarks.Requests;
 using Granary.TestSupport;
 
 namespace Granary.Benchmarks;
@@ -354,6 +355,17 @@ internal static class CompareCommand
             [rounds, script.AcceptExistingOnly()],
             (parsed, quick, report, token) =>
                 new QueueComparison(ShortRounds(quick, parsed.GetValue(rounds)), parsed.GetRequiredValue(script), report).Run(token));
+    }
+
+    public static Command CreateRequests()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "requests",
+            "Compare each kind of request with etcd, with a thousand and a million keys, the worst ratio first.",
+            [rounds],
+            (parsed, quick, report, token) =>
+                new RequestComparison(quick ? 100_000 : 1_000_000, parsed.GetValue(rounds) ?? 3, report).Run(token));
     }
 
     public static Command CreateMessages()
