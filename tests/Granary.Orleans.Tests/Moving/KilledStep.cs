@@ -15,11 +15,23 @@ internal sealed record KilledStep(
 
     public int Calls { get; init; }
 
+    /// <summary>The last generation that a silo at this port may have had.</summary>
+    public int Generation { get; init; }
+
+    /// <summary>A process that starts several silos in a second runs ahead of the clock, and a lower generation counts as dead.</summary>
+    public static void PassGeneration(int generation)
+    {
+        while (SiloAddress.AllocateNewGeneration() < generation)
+        {
+        }
+    }
+
     public string[] Arguments() => ["move-step", JsonSerializer.Serialize(this)];
 
     public static async Task<int> Run(string[] arguments)
     {
         var step = JsonSerializer.Deserialize<KilledStep>(arguments[0])!;
+        PassGeneration(step.Generation);
         var calls = 0;
         using var listener = new ActivityListener
         {

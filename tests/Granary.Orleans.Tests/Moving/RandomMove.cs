@@ -112,8 +112,10 @@ internal sealed class RandomMove(MovingApplication application, int seed)
         var step = new KilledStep(old, store, service, _application.Attempt, _port, stage, finishes, DrawWrites())
         {
             Calls = _random.Next(1, 70),
+            Generation = SiloAddress.AllocateNewGeneration(),
         };
         var run = await Tool.End(Tool.Start(EntryPoint.Program, step.Arguments()), Cancellation);
+        KilledStep.PassGeneration(SiloAddress.AllocateNewGeneration() + 1);
         var acknowledged = run.All.Split(KilledStep.Acknowledgment).Length - 1;
         _history.Add($"{stage}, to be killed after {step.Calls} calls: exit code {run.ExitCode}, {acknowledged} steps acknowledged");
         Require(run.ExitCode is KilledExitCode or KilledStep.RefusedExitCode, run.All);
