@@ -65,7 +65,7 @@ public sealed class ReleasedMoveTests : IAsyncDisposable
     {
         fixture.ExtractTo(_move.Shop.Server.Home);
         await _move.Start(move);
-        
+
         // A start adds the keys that an earlier release did not have.
         Assert.Empty(fixture.ExpectedContent().Except(await _move.Read()));
     }
