@@ -71,6 +71,7 @@ public static class GranaryIndexExtensions
         {
             services.AddSingleton<StateContents>().AddSingleton<StateFollower>().AddSingleton<IndexEntries>().AddSingleton<IndexReader>();
             services.AddSingleton<IndexCoverage>().AddSingleton<IndexDefinitions>().AddSingleton<ReleasedIndexes>();
+            services.AddSingleton<CoveredStates>();
             services.AddSingleton<IStateExtension, IndexExtension>().AddSingleton<IndexMaintenance>().AddSingleton<IndexSources>();
             services.AddHealthChecks().AddCheck<IndexHealthCheck>(IndexHealthCheck.Name);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => provider.GetService<StoredStates>() is not null

@@ -1,5 +1,4 @@
 using Granary.Client;
-using Granary.Orleans.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Orleans.Indexes;
@@ -9,7 +8,7 @@ namespace Granary.Orleans.Indexes;
 /// Definitions with the same code share a folder. The code does not show overrides or data, so a sample of the entries must agree too.
 /// </remarks>
 internal sealed partial class IndexDefinitions(
-    IGranaryClient client, IndexKeys keys, StoredStates states, StateContents contents, IndexEntries repairs, ReleasedIndexes released,
+    IGranaryClient client, IndexKeys keys, CoveredStates covered, IndexEntries repairs, ReleasedIndexes released,
     ILogger<IndexDefinitions> logger)
 {
     /// <summary>How long the entries of another definition stay for a rollback. A silo that has it saves its record more often.</summary>
@@ -98,7 +97,7 @@ internal sealed partial class IndexDefinitions(
         for (var pages = 0; next is { } from && pages < MaxSamplePages && sample.Count == entries.KeyValues.Count; pages++)
         {
             var rest = KeyRange.Between(from, all.End);
-            (var listed, next) = await IndexPass.ListStates(index, client, states, contents, rest, cancellationToken);
+            (var listed, next) = await covered.List(index, rest, cancellationToken);
             sample.AddRange(listed.Take(SampleSize).Select(static state => ((string?)null, state.Key)));
         }
 

@@ -11,7 +11,7 @@ namespace Granary.Orleans.Indexes;
 /// <remarks>It scans the entries, and then the states. The record has its position, so it resumes.</remarks>
 internal sealed partial class IndexPass(
     StateIndex index, IEnumerable<StateIndex> all, IGranaryClient client, IndexKeys keys, IndexEntries entries, StoredStates states,
-    StateContents contents, StateFollower follower, ILogger<IndexPass> logger)
+    StateContents contents, CoveredStates covered, StateFollower follower, ILogger<IndexPass> logger)
 {
     private const int PageSize = 2000;
 
@@ -22,34 +22,6 @@ internal sealed partial class IndexPass(
     private readonly ReadWindow _window = new();
 
     public static string Remedy(GrainId grain, string error) => $"Change or clear the state of {grain}, or change the index. {error}";
-
-    /// <summary>Lists the states from a key on that an index may cover. The next key is null at the end.</summary>
-    public static async Task<(List<KeyValue> States, Bytes? Next)> ListStates(
-        StateIndex index, IGranaryClient client, StoredStates states, StateContents contents, KeyRange range, CancellationToken token)
-    {
-        var page = await client.RangeAsync(range, KeysOnly with { Limit = PageSize }, token);
-        List<KeyValue> covered = [];
-        Bytes next = default;
-        foreach (var listed in page.KeyValues)
-        {
-            next = listed.Key.Successor();
-            if (states.Parse(listed.Key) is not { } address)
-            {
-                continue;
-            }
-
-            if (contents.DeclaredTypeOf(address) is { } type && !index.MayCover(type))
-            {
-                next = KeyRange.Prefix(states.FolderOf(address)).End;
-            }
-            else
-            {
-                covered.Add(listed);
-            }
-        }
-
-        return (covered, page.HasMore ? next : default(Bytes?));
-    }
 
     /// <summary>Returns when a pass has ended or none is needed, or if another silo is at work.</summary>
     public async Task Run(CancellationToken cancellationToken)
@@ -132,7 +104,7 @@ internal sealed partial class IndexPass(
     private async Task<IndexRecord> ScanStates(IndexRecord record, CancellationToken cancellationToken)
     {
         var range = KeyRange.Between(record.NextKey!, KeyRange.Prefix(keys.States).End);
-        var (listed, next) = await ListStates(index, client, states, contents, range, cancellationToken);
+        var (listed, next) = await covered.List(index, range, cancellationToken);
         var changed = listed.FindAll(state => state.ModRevision > record.Revision);
         IndexRecord? blocked = null;
         await InWindows(changed, async listed =>
