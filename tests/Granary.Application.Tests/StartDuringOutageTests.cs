@@ -77,7 +77,7 @@ public sealed class StartDuringOutageTests : WebTest
         await Assert.ThrowsAsync<GranaryException>(() => Start(silo =>
         {
             silo.UseLocalhostClustering(LoopbackPorts.Take(), gatewayPort: 0);
-            silo.AddMemoryGrainStorage("PubSubStore").AddGranaryQueueStreams("queues");
+            silo.AddMemoryGrainStorage("PubSubStore").AddGranaryQueueStreams("queues").AddGranaryDurableSubscriptions();
             silo.Configure<ClusterMembershipOptions>(static membership => membership.MaxJoinAttemptTime = TimeSpan.FromSeconds(2));
             silo.Services.AddHealthChecks();
             silo.Services.AddGranaryClient(client =>

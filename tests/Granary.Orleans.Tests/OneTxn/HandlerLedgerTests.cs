@@ -18,7 +18,7 @@ public sealed class HandlerLedgerTests(BothServers servers)
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public static Task RunWorker(string store, string id, string port, string seed)
+    internal static Task RunWorker(string store, string id, string port, string seed)
     {
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Services.AddSingleton(new Random(int.Parse(seed, CultureInfo.InvariantCulture)));
