@@ -20,7 +20,7 @@ public sealed class OperatorTests(Browser browser) : ConsoleTest(browser)
         }
 
         var page = await Open("#/locks");
-        await Assertions.Expect(page.Locator("tbody tr")).ToHaveTextAsync(["backup0", "jobs/deploy1"]);
+        await Assertions.Expect(page.Locator("tbody tr")).ToHaveTextAsync(["backupheld0", "jobs/deployheld1"]);
         await page.GetByRole(AriaRole.Link, new PageGetByRoleOptions { Name = "jobs/deploy" }).ClickAsync();
         await Assertions.Expect(page.GetByRole(AriaRole.Listitem)).ToContainTextAsync(["holder", "waiter 1"]);
 

@@ -2,7 +2,7 @@ import type { FunctionComponent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { AccessView } from './access/AccessView';
 import { SignInDialog } from './access/SignInDialog';
-import { audience, isLost, session, settings, signOut } from './api/client';
+import { audience, session, settings, signOut } from './api/client';
 import { ApplicationView } from './application/ApplicationView';
 import { ChartsView } from './charts/ChartsView';
 import { ClusterView } from './cluster/ClusterView';
@@ -13,7 +13,8 @@ import { LocksView } from './leases/LocksView';
 import { LiveView } from './live/LiveView';
 import { StoresView } from './stores/StoresView';
 import { StreamsView } from './streams/StreamsView';
-import { announce, Announcer } from './ui/Announcer';
+import { Announcer } from './ui/Announcer';
+import { Banner } from './ui/Banner';
 import { HelpDialog } from './ui/HelpDialog';
 import { go, link, route, views, type View } from './ui/route';
 import { useStore } from './ui/store';
@@ -115,7 +116,7 @@ export function App() {
           Help <kbd>?</kbd>
         </button>
       </header>
-      <LostBanner />
+      <Banner />
       <main id="main" tabIndex={-1}>
         <h1 class="unseen">{title}</h1>
         <Component key={`${view} ${seenBy}`} params={params} />
@@ -136,21 +137,4 @@ function search(): void {
     go('keys');
     requestAnimationFrame(() => requestAnimationFrame(() => document.getElementById('search')?.focus()));
   }
-}
-
-function LostBanner() {
-  const lost = useStore(isLost);
-  const [wasLost, setWasLost] = useState(false);
-  useEffect(() => {
-    if (lost) {
-      setWasLost(true);
-    } else if (wasLost) {
-      announce('Reconnected to the server');
-    }
-  }, [lost]);
-  return lost ? (
-    <p class="banner" role="alert">
-      The connection to the server was lost. Reconnecting automatically…
-    </p>
-  ) : null;
 }

@@ -32,6 +32,10 @@ export async function ownUser(name: string, signal?: AbortSignal): Promise<User>
   return { name, roles: roles ?? [] };
 }
 
+/** Whether the signed-in user has the root role. Without a sign-in there is no authentication, and everyone has full access. */
+export const hasFullAccess = async (name: string | null, signal?: AbortSignal): Promise<boolean> =>
+  name === null || (await ownUser(name, signal)).roles.includes(rootRole);
+
 export async function role(name: string, signal?: AbortSignal): Promise<Role> {
   const { perm } = await call<{ perm?: Permission[] }>('/v3/auth/role/get', { role: name }, signal);
   return { name, permissions: perm ?? [] };

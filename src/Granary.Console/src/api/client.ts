@@ -16,6 +16,11 @@ export class ApiError extends Error {
   get isDenied(): boolean {
     return this.code === 7;
   }
+
+  /** Whether the same request would fail again: it is invalid, denied, impossible, out of range, unimplemented or unauthenticated. */
+  get isRefusal(): boolean {
+    return [3, 7, 9, 11, 12, 16].includes(this.code);
+  }
 }
 
 /** The server did not answer. It is asked until it does; then whoever follows the connection tries again. */

@@ -72,6 +72,12 @@ export async function get(key: Bytes, revision: Int64 | null = null, signal?: Ab
   return { pair: answer.pairs[0] ?? null, revision: answer.revision };
 }
 
+/** The store's cluster ID and its latest revision, by a linearizable read of a key that the user may read. */
+export async function storePosition(key: Bytes, signal: AbortSignal): Promise<{ cluster: Int64; revision: Int64 }> {
+  const { header } = await call<RangeResponse>('/v3/kv/range', rangeRequest({ start: key, end: '' }, { countOnly: true }), signal);
+  return { cluster: header.cluster_id, revision: header.revision };
+}
+
 /** Several ranges at once, as of one revision. */
 export async function ranges(asked: { of: Range; options: RangeOptions }[], signal?: AbortSignal): Promise<RangeAnswer[]> {
   const success = asked.map(({ of, options }) => ({ request_range: rangeRequest(of, options) }));

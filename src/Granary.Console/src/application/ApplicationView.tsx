@@ -27,7 +27,7 @@ interface Applications {
 /** An Orleans application, as the keys of its providers describe it. No silo is called, so the store can be a separate one. */
 export function ApplicationView({ params }: { params: URLSearchParams }) {
   const [refreshes, setRefreshes] = useState(0);
-  const { value, error } = useLoad(discover, [], refreshes);
+  const { value, error } = useLoad(discover, [], { again: refreshes });
   const [states, queue, key, wanted] = ['states', 'queue', 'key', 'service'].map((name) => parse(params.get(name) ?? ''));
   const named = states || queue || wanted || '';
   const service = value?.services.find((folder) => named.startsWith(folder)) ?? value?.services[0] ?? root;
@@ -59,7 +59,8 @@ export function ApplicationView({ params }: { params: URLSearchParams }) {
 const showService = (service: string): void => go('application', { service });
 
 function Overview({ source, applications, onChanged }: { source: Source; applications: Applications; onChanged: () => void }) {
-  const { value, error } = useLoad((signal) => foldersOf(`${source.service}queues/`, source.readable, signal), [], source.refreshes);
+  const providers = (signal: AbortSignal) => foldersOf(`${source.service}queues/`, source.readable, signal);
+  const { value, error } = useLoad(providers, [], { again: source.refreshes });
   const { services, clusters } = applications;
   if (services.length + clusters.length === 0) {
     return <p class="empty">No Orleans application has keys that you may read. Its providers store them below {root}.</p>;

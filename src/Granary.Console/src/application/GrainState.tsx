@@ -2,6 +2,7 @@ import { show, type Bytes } from '../api/bytes';
 import { get } from '../api/keys';
 import { DeletedKey } from '../keys/DeletedKey';
 import { HistoryPane } from '../keys/HistoryPane';
+import { Superseded } from '../keys/Superseded';
 import { ValueView } from '../keys/ValueView';
 import { Failure } from '../ui/Dialog';
 import { bytes } from '../ui/format';
@@ -15,7 +16,7 @@ export function GrainState({ name, title, refreshes }: { name: Bytes; title: str
     const { pair, revision } = await get(name, null, signal);
     return { revision, state: pair && (await withValue(pair, revision, signal)) };
   };
-  const { value, error } = useLoad(load, [name], refreshes);
+  const { value, error, reload } = useLoad(load, [name], { again: refreshes, interval: null });
   const state = value?.state;
   const showInTree = (revision: string): void => go('keys', { key: show(name), rev: revision });
   return (
@@ -31,6 +32,7 @@ export function GrainState({ name, title, refreshes }: { name: Bytes; title: str
         {state && `, ${bytes(state.size)}, since revision ${state.modRevision}`}
       </p>
       <Failure error={error} />
+      {value && <Superseded name={name} shown={value.state} readAt={value.revision} onReload={reload} />}
       {value && !state && <p>The grain has no state.</p>}
       {value && !state && <DeletedKey name={name} revision={value.revision} onRevision={showInTree} />}
       {state && (

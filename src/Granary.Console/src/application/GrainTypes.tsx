@@ -13,7 +13,7 @@ import { grainTypesOf } from './states';
 /** The grain types that have stored state, largest first. Rows appear while the others are being counted. */
 export function GrainTypes({ source }: { source: Source }) {
   const [counted, setCounted] = useState<FolderSize[]>([]);
-  const { value, error, isLoading } = useLoad((signal) => grainTypesOf(source, setCounted, signal), [], source.refreshes);
+  const { value, error, isLoading } = useLoad((signal) => grainTypesOf(source, setCounted, signal), [], { again: source.refreshes });
   const rows = (value ?? counted).toSorted((one, other) => other.bytes - one.bytes);
   return (
     <section aria-labelledby="grain-types">

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import type { Bytes } from '../api/bytes';
 import { Failure } from '../ui/Dialog';
 import { plural } from '../ui/format';
@@ -24,15 +24,24 @@ export function Pages<T>({ source, prefix, size, matches = () => true, load, emp
     const page = await listKeys({ prefix, from, size, matches, onProgress: setExamined }, source.readable, signal);
     return { ...page, rows: await load(page.keys, signal) };
   };
-  const { value, error } = useLoad(loadPage, [from], source.refreshes);
+  const { value, error } = useLoad(loadPage, [from], { again: source.refreshes });
+
+  // The keys of the last page can disappear while earlier pages still have some.
+  useEffect(() => {
+    if (from !== null && value?.examined === 0 && value.next === null) {
+      setStarts(starts.slice(0, -1));
+    }
+  }, [value]);
+
   const next = value?.next ?? null;
+  const end = from === null ? empty : 'There is nothing after the previous page.';
   const progress = examined > size + 1 ? `Searching: ${plural(examined, 'key')} read…` : 'Loading…';
   return (
     <>
       <Failure error={error} />
       {!value && !error && <output class="quiet">{progress}</output>}
       {value && value.rows.length > 0 && children(value.rows)}
-      {value?.rows.length === 0 && <p class="quiet">{next === null ? empty : `No match in these ${plural(value.examined, 'key')}.`}</p>}
+      {value?.rows.length === 0 && <p class="quiet">{next === null ? end : `No match in these ${plural(value.examined, 'key')}.`}</p>}
       {(from !== null || next !== null) && (
         <div class="bar">
           <button type="button" class="small" disabled={from === null} onClick={() => setStarts(starts.slice(0, -1))}>

@@ -4,7 +4,6 @@ import { Failure } from '../ui/Dialog';
 import { bytes, number } from '../ui/format';
 import { useLoad } from '../ui/load';
 import { link } from '../ui/route';
-import { useCurrent } from '../usage/api';
 import { Figure, Figures } from '../usage/Figures';
 import { entriesOf, publishedAt } from './entries';
 import { EntryCells } from './EntryCells';
@@ -25,7 +24,7 @@ interface Backlog extends FolderSize {
 /** The queues that have undelivered entries. */
 export function Queues({ source, providers }: { source: Source; providers: Bytes[] }) {
   const load = async (signal: AbortSignal) => Promise.all(providers.map((provider) => backlogsOf(provider, source, signal)));
-  const { value, error } = useCurrent(useLoad(load, [providers.join('\n')], source.refreshes));
+  const { value, error } = useLoad(load, [providers.join('\n')], { again: source.refreshes });
   const backlogs = value?.flat() ?? [];
   return (
     <section aria-labelledby="queues">
@@ -63,7 +62,7 @@ export function QueueEntries({ source, folder }: { source: Source; folder: Bytes
       <h3 id="entries">
         Entries of queue <bdi>{nameOf(folder)}</bdi>
       </h3>
-      <Pages source={source} prefix={folder} size={pageSize} load={entriesOf} empty="The queue has no further entries.">
+      <Pages source={source} prefix={folder} size={pageSize} load={entriesOf} empty="The queue has no entries.">
         {(entries) => (
           <Figures label="Entries" texts={['Stream', 'Items']} figures={['Size', 'Published']}>
             {entries.map((entry) => (

@@ -17,7 +17,7 @@ export function Reminders({ source }: { source: Source }) {
   const wanted = parse(search);
   const namesIn = (key: Bytes): Bytes[] => key.slice(prefix.length).split('/').slice(1).map(unescaped);
   const matches = (key: Bytes): boolean => namesIn(key).length === 2 && namesIn(key).some((name) => name.includes(wanted));
-  const empty = search === '' ? 'There are no reminders.' : 'No further reminder matches.';
+  const empty = search === '' ? 'There are no reminders.' : 'No reminder matches.';
   return (
     <section aria-labelledby="reminders">
       <div class="bar">

@@ -4,7 +4,6 @@ import { common, isEmpty, prefixSpan, rangeOf, type Span } from '../api/spans';
 import { Failure } from '../ui/Dialog';
 import { number, plural } from '../ui/format';
 import { useLoad } from '../ui/load';
-import { useCurrent } from '../usage/api';
 import { Figures } from '../usage/Figures';
 import { nameOf } from './names';
 import { membersOf, timeOf, type Source } from './reading';
@@ -27,7 +26,7 @@ interface Silo {
 /** The silos of all clusters, because the keys do not say which ServiceId a cluster has. */
 export function Silos({ source, clusters }: { source: Source; clusters: Bytes[] }) {
   const load = async (signal: AbortSignal) => Promise.all(clusters.map((cluster) => silosOf(cluster, source.readable, signal)));
-  const { value, error } = useCurrent(useLoad(load, [clusters.join('\n')], source.refreshes));
+  const { value, error } = useLoad(load, [clusters.join('\n')], { again: source.refreshes });
   const silos = value?.flat() ?? [];
   const running = silos.filter(({ status }) => status !== 'Dead').toSorted((one, other) => one.name.localeCompare(other.name));
   return (

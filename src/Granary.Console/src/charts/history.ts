@@ -1,5 +1,5 @@
 import { call } from '../api/client';
-import { usePolled, type Polled } from '../ui/load';
+import { useLoad, type Loaded } from '../ui/load';
 
 export type SeriesName =
   | 'reads' | 'writes' | 'events' | 'readMedian' | 'read99' | 'writeMedian' | 'write99' | 'commitMedian' | 'commit99' | 'flushMedian' | 'flush99'
@@ -39,8 +39,8 @@ function joined(before: History, come: History): History {
 }
 
 /** The last hour of this server, which goes on as long as somebody looks. */
-export const useHistory = (): Polled<History> =>
-  usePolled(async (before, signal) => {
+export const useHistory = (): Loaded<History> =>
+  useLoad<History>(async (signal, before) => {
     const come = await historyOf(before ? lastTime(before) : 0, signal);
     return before ? joined(before, come) : come;
-  }, sampleInterval);
+  }, [], { interval: sampleInterval });

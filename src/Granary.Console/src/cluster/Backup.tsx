@@ -1,6 +1,6 @@
 import { call } from '../api/client';
 import { duration, number } from '../ui/format';
-import { usePolled } from '../ui/load';
+import { useLoad } from '../ui/load';
 import { FactList } from './FactList';
 
 // BackupStatusResponse of protos/granary/backup.proto. The gateway omits default values.
@@ -13,11 +13,9 @@ interface BackupStatus {
   errors?: string[];
 }
 
-const pollInterval = 5000;
-
 /** The state of the continuous backup, as this server knows it. */
 export function Backup() {
-  const { value: status } = usePolled<BackupStatus>((_, signal) => call<BackupStatus>('/v3/granary/backup/status', {}, signal), pollInterval);
+  const { value: status } = useLoad((signal) => call<BackupStatus>('/v3/granary/backup/status', {}, signal), []);
   return (
     status && (
       <section aria-labelledby="backup">

@@ -1,14 +1,15 @@
-import { useEffect, useState } from 'preact/hooks';
-import { ApiError, call, settings } from '../api/client';
+import { useState } from 'preact/hooks';
+import { call, settings } from '../api/client';
 import { openDashboard } from '../api/dashboard';
 import type { Alarm, Member, Status } from '../api/types';
 import { Confirm, Failure } from '../ui/Dialog';
 import { bytes, memberName, number } from '../ui/format';
-import { useLoad, usePolled } from '../ui/load';
+import { useLoad } from '../ui/load';
 import { PageHead } from '../ui/PageHead';
 import { perform } from '../ui/perform';
 import { link } from '../ui/route';
 import { useStore } from '../ui/store';
+import { alarmsOf } from './alarms';
 import { Backup } from './Backup';
 import { FactList } from './FactList';
 import { HealthLine } from './HealthLine';
@@ -18,50 +19,35 @@ import { Upkeep } from './Upkeep';
 interface Cluster {
   members: Member[];
   status: Status;
-  alarms: Alarm[];
-}
-
-// Only root may ask for them.
-async function alarmsIfPermitted(signal: AbortSignal): Promise<{ alarms?: Alarm[] }> {
-  try {
-    return await call('/v3/maintenance/alarm', { action: 'GET' }, signal);
-  } catch (error) {
-    if (error instanceof ApiError && error.isDenied) {
-      return {};
-    }
-    throw error;
-  }
 }
 
 /** The members of the cluster, and how the one is that the page came from: the gateway answers for that one alone. */
 export function ClusterView() {
-  const { value, error, isLoading, reload } = useLoad(async (signal): Promise<Cluster> => {
-    const [{ members }, status, { alarms }] = await Promise.all([
+  const { value, error, isStale, reload } = useLoad(async (signal): Promise<Cluster> => {
+    const [{ members }, status] = await Promise.all([
       call<{ members?: Member[] }>('/v3/cluster/member/list', {}, signal),
       call<Status>('/v3/maintenance/status', {}, signal),
-      alarmsIfPermitted(signal),
     ]);
-    return { members: members ?? [], status, alarms: alarms ?? [] };
+    return { members: members ?? [], status };
   }, []);
   // Only root may ask for it.
-  const lags = usePolled<Lags>((_, signal) => call<Lags>('lag?witnesses', null, signal), lagInterval);
-  // The leader and the members change together with the lags.
-  useEffect(() => {
-    if (!isLoading && value && value.members.length > 1) {
-      reload();
-    }
-  }, [lags.value]);
+  const loadedLags = useLoad((signal) => call<Lags>('lag?witnesses', null, signal), [value?.members.map(({ ID }) => ID).join()]);
+  const lags = loadedLags.isStale ? { ...loadedLags, value: null } : loadedLags;
+  const refresh = (): void => {
+    reload();
+    lags.reload();
+  };
   return (
     <div class="page">
-      <PageHead title="Cluster" onRefresh={reload}>
+      <PageHead title="Cluster" onRefresh={refresh}>
         <a href={link('charts')}>Charts of this server</a>
         <GrainDashboard />
       </PageHead>
       <Failure error={error} />
       {value && (
         <>
-          <HealthLine status={value.status} members={value.members} lags={lags} />
-          <Alarms alarms={value.alarms} onDisarmed={reload} />
+          <HealthLine status={value.status} isStale={isStale} members={value.members} lags={lags} />
+          <Alarms alarms={alarmsOf(value.status)} onDisarmed={reload} />
           <Members members={value.members} status={value.status} lags={lags.value} onMoved={reload} />
           <ThisServer status={value.status} />
           <Backup />
@@ -75,7 +61,7 @@ export function ClusterView() {
 /** Leads to Orleans' dashboard, where the server has it and who is there may see it. */
 function GrainDashboard() {
   const { grainDashboard } = useStore(settings);
-  const { value: isOpen } = useLoad(async () => grainDashboard && (await openDashboard()), [grainDashboard]);
+  const { value: isOpen } = useLoad(async () => grainDashboard && (await openDashboard()), [grainDashboard], { interval: null });
   return isOpen ? (
     <a href="grains/" target="_blank" rel="noopener">
       Orleans dashboard (new tab)
@@ -114,8 +100,6 @@ function Alarms({ alarms, onDisarmed }: { alarms: Alarm[]; onDisarmed: () => voi
     </>
   );
 }
-
-const lagInterval = 5000;
 
 function roleOf(member: Member, status: Status): string {
   return isWitness(member) ? 'witness' : member.isLearner ? 'learner' : member.ID === status.leader ? 'leader' : 'follower';

@@ -1,9 +1,7 @@
 import { isLost, settings } from '../api/client';
-import { usePolled } from '../ui/load';
+import { useLoad } from '../ui/load';
 import { link } from '../ui/route';
 import { useStore } from '../ui/store';
-
-const pollInterval = 10_000;
 
 interface Health {
   health: string;
@@ -23,14 +21,13 @@ async function fetchHealth(signal: AbortSignal): Promise<Health> {
 export function ServerHealth() {
   const { name } = useStore(settings);
   const lost = useStore(isLost);
-  const { value } = usePolled<Health>((_, signal) => fetchHealth(signal), pollInterval);
-  const isHealthy = !lost && value?.health === 'true';
+  const { value, isStale } = useLoad(fetchHealth, []);
+  const reported = value && (value.health === 'true' ? 'healthy' : `unhealthy: ${value.reason?.slice(0, 40) ?? ''}`);
+  const state = lost ? 'unreachable' : isStale ? 'not responding' : reported;
   return (
     <a class="server" href={link('cluster')} data-testid="server">
       <bdi>{name}</bdi>{' '}
-      {(value || lost) && (
-        <span class={isHealthy ? 'badge good' : 'badge bad'}>{isHealthy ? 'healthy' : lost ? 'unreachable' : `unhealthy: ${value?.reason?.slice(0, 40) ?? ''}`}</span>
-      )}
+      {state && <span class={state === 'healthy' ? 'badge good' : 'badge bad'}>{state}</span>}
     </a>
   );
 }

@@ -14,7 +14,7 @@ interface Search {
 
 /** The last deletion of a key that does not exist at a revision, and its versions before that. */
 export function DeletedKey({ name, revision, onRevision }: { name: Bytes; revision: Int64; onRevision: (revision: string) => void }) {
-  const { value, error } = useLoad((signal) => findDeletion(name, BigInt(revision), signal), [name, revision]);
+  const { value, error } = useLoad((signal) => findDeletion(name, BigInt(revision), signal), [name, revision], { interval: null });
   if (!value) {
     return error ? <Failure error={error} /> : <p class="quiet">Searching its history…</p>;
   }

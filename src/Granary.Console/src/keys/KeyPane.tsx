@@ -1,18 +1,20 @@
 import { useState } from 'preact/hooks';
 import { show, type Bytes } from '../api/bytes';
 import { ApiError, session, settings } from '../api/client';
-import { deleteIfUnchanged, get, lease, leaseName, secondsLeft, type KeyValue } from '../api/keys';
+import { deleteIfUnchanged, get, lease, leaseName, type KeyValue } from '../api/keys';
+import { leaseInterval, TimeLeft } from '../leases/TimeLeft';
 import { announce } from '../ui/Announcer';
 import { Confirm, Dialog, Failure } from '../ui/Dialog';
 import { copy } from '../ui/copy';
 import { bytes, duration } from '../ui/format';
-import { useLoad, useSeconds } from '../ui/load';
+import { useLoad } from '../ui/load';
 import { link } from '../ui/route';
 import { useStore } from '../ui/store';
 import { commandsOf } from './commands';
 import { DeletedKey } from './DeletedKey';
 import { EditDialog } from './EditDialog';
 import { HistoryPane } from './HistoryPane';
+import { Superseded } from './Superseded';
 import { ValueView } from './ValueView';
 
 interface KeyPaneProps {
@@ -25,7 +27,7 @@ interface KeyPaneProps {
 
 /** One key: its value, what is known of it, its history, and what can be done with it. */
 export function KeyPane({ name, revision, onRevision, onClose, onWritten }: KeyPaneProps) {
-  const { value, error, reload } = useLoad((signal) => get(name, revision, signal), [name, revision]);
+  const { value, error, reload } = useLoad((signal) => get(name, revision, signal), [name, revision], { interval: null });
   const [tab, setTab] = useState<'value' | 'history'>('value');
   // With the pair as it was then: what is loaded meanwhile must not come to be what is written over, or deleted.
   const [dialog, setDialog] = useState<{ kind: 'edit' | 'delete' | 'copy'; pair: KeyValue } | null>(null);
@@ -56,6 +58,7 @@ export function KeyPane({ name, revision, onRevision, onClose, onWritten }: KeyP
         </p>
       )}
       {error && <Failure error={error instanceof ApiError && error.isCompacted ? new Error(`Revision ${revision} has been compacted and is no longer available.`) : error} />}
+      {value && revision === null && <Superseded name={name} shown={pair} readAt={value.revision} onReload={written} />}
       {value && !pair && <p>The key does not exist {revision === null ? 'at the latest revision' : 'at this revision'}.</p>}
       {value && !pair && <DeletedKey name={name} revision={revision ?? value.revision} onRevision={onRevision} />}
       {pair && (
@@ -151,12 +154,12 @@ function Facts({ pair, onRevision }: { pair: KeyValue; onRevision: (revision: st
 }
 
 function LeaseFact({ id }: { id: string }) {
-  const { value } = useLoad((signal) => lease(id, false, signal), [id]);
-  useSeconds();
+  const { value } = useLoad((signal) => lease(id, false, signal), [id], { interval: leaseInterval });
   return (
     <>
       <a href={link('leases', { id: leaseName(id) })}>{leaseName(id)}</a>
-      {value && (value.remaining < 0 ? ', expired or revoked' : `, ${duration(secondsLeft(value))} of ${duration(value.granted)} left`)}
+      {value && <>, <TimeLeft lease={value} /></>}
+      {value && value.remaining >= 0 && ` of ${duration(value.granted)} left`}
     </>
   );
 }

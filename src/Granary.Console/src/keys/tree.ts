@@ -3,6 +3,7 @@ import type { Bytes } from '../api/bytes';
 import { counts } from '../api/keys';
 import { common, isEmpty, prefixSpan, rangeOf, type Span } from '../api/spans';
 import type { Int64 } from '../api/types';
+import { explain } from '../ui/explain';
 import { childrenOf, type Entry } from './children';
 
 const firstPage = 200;
@@ -238,7 +239,7 @@ export class Tree {
 }
 
 const wordsOf = (error: Error): string =>
-  error instanceof ApiError && error.isCompacted ? 'This revision has been compacted.' : error instanceof ApiError && error.isDenied ? 'Permission denied.' : error.message;
+  error instanceof ApiError && error.isCompacted ? 'This revision has been compacted.' : explain(error);
 
 export const parentOf = (key: Bytes, separator: Bytes): Bytes => {
   const at = separator === '' ? -1 : key.lastIndexOf(separator, key.length - separator.length - 1);

@@ -1,26 +1,28 @@
 import { useState } from 'preact/hooks';
 import { show } from '../api/bytes';
 import { settings } from '../api/client';
-import { lease, leaseName, secondsLeft, type Lease } from '../api/keys';
+import { lease, leaseName, type Lease } from '../api/keys';
 import { Confirm, Failure } from '../ui/Dialog';
 import { duration, number, plural } from '../ui/format';
-import { useLoad, useSeconds } from '../ui/load';
+import { useLoad } from '../ui/load';
 import { PageHead } from '../ui/PageHead';
 import { perform } from '../ui/perform';
 import { go, link } from '../ui/route';
 import { useStore } from '../ui/store';
-import { leaseIds, scanLeases, type ScannedLease } from './scan';
+import { Restriction } from './Restriction';
+import { listLeases, scanLeases } from './scan';
+import { leaseInterval, TimeLeft } from './TimeLeft';
 
 const page = 100;
 const mostKeys = 500;
 const firstKeys = 3;
 
 /** A lease with the first of its keys, or of those that match the filter. */
-interface Listed extends ScannedLease {
+interface Listed extends Lease {
   keyCount: number;
 }
 
-function listed(one: ScannedLease, filter: string): Listed[] {
+function listed(one: Lease, filter: string): Listed[] {
   const isNamed = leaseName(one.id).includes(filter.toLowerCase());
   const keys = isNamed ? one.keys : one.keys.filter((key) => show(key).includes(filter));
   return isNamed || keys.length > 0 ? [{ ...one, keys: keys.slice(0, mostKeys), keyCount: one.keys.length }] : [];
@@ -37,15 +39,18 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
     async (signal) => {
       // A lease that is asked for by its ID comes first, so that the bounded scan reaches it.
       const isAsked = (id: string): number => Number(leaseName(id) === wanted || (filter !== '' && leaseName(id).includes(filter.toLowerCase())));
-      return scanLeases((await leaseIds(signal)).toSorted((a, b) => isAsked(b) - isAsked(a)), shown, (one) => listed(one, filter), signal);
+      const list = await listLeases(signal);
+      const ids = list.ids.toSorted((a, b) => isAsked(b) - isAsked(a));
+      return scanLeases({ ...list, ids }, shown, (one) => listed(one, filter), signal);
     },
     [wanted, filter],
-    shown,
+    { again: shown, interval: leaseInterval },
   );
+  const total = value?.list.ids.length ?? 0;
   return (
     <div class="page">
       <PageHead title="Leases" onRefresh={reload}>
-        <span class="quiet">{value ? plural(value.total, 'lease') : isLoading && 'Loading…'}</span>
+        <span class="quiet">{value ? plural(total, 'lease') : isLoading && 'Loading…'}</span>
       </PageHead>
       <form
         class="toolbar"
@@ -61,6 +66,7 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
         <button type="submit">Filter</button>
       </form>
       <Failure error={error} />
+      {value && <Restriction list={value.list} />}
       {value?.found.length === 0 && <p class="empty">{filter === '' ? 'There are no leases.' : `None of the ${plural(value.examined, 'lease')} that were read matches in its ID or its readable keys.`}</p>}
       {value && value.found.length > 0 && (
         <div class="scrolled">
@@ -87,9 +93,9 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
           </table>
         </div>
       )}
-      {value && value.examined < value.total && (
+      {value && value.examined < total && (
         <button type="button" disabled={isLoading} onClick={() => setShown(shown + page)}>
-          More… ({number(value.examined)} of {number(value.total)} read)
+          More… ({number(value.examined)} of {number(total)} read)
         </button>
       )}
       {revoked && (
@@ -114,7 +120,6 @@ interface LeaseRowProps {
 
 function LeaseRow({ listed: one, isWanted, onRevoke }: LeaseRowProps) {
   const [failure, setFailure] = useState<Error | null>(null);
-  useSeconds();
   return (
     <tr class={isWanted ? 'wanted' : ''}>
       <th scope="row">
@@ -124,8 +129,10 @@ function LeaseRow({ listed: one, isWanted, onRevoke }: LeaseRowProps) {
         <TimeLeft lease={one} />
       </td>
       <td>{duration(one.granted)}</td>
-      <td>{one.areKeysHidden ? '' : number(one.keyCount)}</td>
-      <td>{one.areKeysHidden ? <span class="quiet">no permission</span> : <LeaseKeys listed={one} isWanted={isWanted} />}</td>
+      <td>{number(one.keyCount)}</td>
+      <td>
+        <LeaseKeys listed={one} isWanted={isWanted} />
+      </td>
       {onRevoke && (
         <td>
           <button type="button" class="small danger" aria-label={`Revoke ${leaseName(one.id)}`} onClick={() => void lease(one.id, true).then(onRevoke, setFailure)}>
@@ -135,16 +142,6 @@ function LeaseRow({ listed: one, isWanted, onRevoke }: LeaseRowProps) {
         </td>
       )}
     </tr>
-  );
-}
-
-/** Counts down by the page's clock. */
-export function TimeLeft({ lease }: { lease: Lease }) {
-  const left = Math.max(0, secondsLeft(lease));
-  return (
-    <span class="time-left">
-      <progress max={lease.granted} value={left} aria-label="Time remaining" /> {duration(left)}
-    </span>
   );
 }
 

@@ -1,12 +1,13 @@
 import { useState } from 'preact/hooks';
-import { parse, show, toText } from '../api/bytes';
+import { parse, show, toText, type Bytes } from '../api/bytes';
 import { lease, leaseName, prefixRange, range, type KeyValue } from '../api/keys';
 import { Failure } from '../ui/Dialog';
 import { number, plural } from '../ui/format';
-import { useLoad, useSeconds } from '../ui/load';
+import { useLoad } from '../ui/load';
 import { go, link } from '../ui/route';
 import { HeldLocks } from './HeldLocks';
-import { TimeLeft } from './LeasesView';
+import { holds, lockOf } from './locks';
+import { leaseInterval, TimeLeft } from './TimeLeft';
 
 const most = 200;
 
@@ -14,11 +15,13 @@ const most = 200;
 export function LocksView({ params }: { params: URLSearchParams }) {
   const name = params.get('name') ?? '';
   const [refreshed, setRefreshed] = useState(0);
+  const prefix = `${parse(name).replace(/\/$/, '')}/`;
   const { value, error } = useLoad(
-    async (signal) => (name === '' ? null : range(prefixRange(`${parse(name).replace(/\/$/, '')}/`), { limit: most, byCreation: true, signal })),
+    async (signal) => (name === '' ? null : range(prefixRange(prefix), { limit: most, byCreation: true, signal })),
     [name],
-    refreshed,
+    { again: refreshed },
   );
+  const waiters = value?.pairs.filter((pair, index, pairs) => !holds(pair, pairs.slice(0, index))) ?? [];
   return (
     <div class="page">
       <form
@@ -44,24 +47,33 @@ export function LocksView({ params }: { params: URLSearchParams }) {
       {value && value.pairs.length > 0 && (
         <>
           <ol class="queue">
-            {value.pairs.map((pair, index) => (
-              <Waiter key={pair.key} pair={pair} list={value} position={index} />
+            {value.pairs.map((pair) => (
+              <Contender key={pair.key} pair={pair} prefix={prefix} position={waiters.indexOf(pair) + 1} />
             ))}
           </ol>
           {value.more && <p class="notice">Showing the first {most} of {number(value.count)}.</p>}
-          <p class="quiet">As of revision {value.revision}: {plural(value.count - 1, 'waiter')}.</p>
+          <p class="quiet">
+            As of revision {value.revision}: {plural(value.pairs.length - waiters.length, 'holder')}, {plural(waiters.length, 'waiter')}.
+          </p>
         </>
       )}
     </div>
   );
 }
 
-function Waiter({ pair, list, position }: { pair: KeyValue; list: unknown; position: number }) {
-  const { value } = useLoad(async (signal) => (pair.lease === '0' ? null : lease(pair.lease, false, signal)), [pair.lease], list);
-  useSeconds();
+/** A holder has the position 0. A key of a nested lock names that lock. */
+function Contender({ pair, prefix, position }: { pair: KeyValue; prefix: Bytes; position: number }) {
+  const load = async (signal: AbortSignal) => (pair.lease === '0' ? null : lease(pair.lease, false, signal));
+  const { value } = useLoad(load, [pair.lease], { interval: leaseInterval });
+  const lock = lockOf(pair.key);
   return (
     <li class={position === 0 ? 'holder' : ''}>
       <strong>{position === 0 ? 'holder' : `waiter ${position}`}</strong>
+      {lock !== prefix && (
+        <span>
+          of <bdi>{show(lock.slice(0, -1))}</bdi>
+        </span>
+      )}
       <a href={link('keys', { key: show(pair.key) })}>
         <bdi>{show(pair.key)}</bdi>
       </a>
@@ -72,7 +84,7 @@ function Waiter({ pair, list, position }: { pair: KeyValue; list: unknown; posit
       ) : (
         <a href={link('leases', { id: leaseName(pair.lease) })}>lease {leaseName(pair.lease)}</a>
       )}
-      {value && (value.remaining < 0 ? <span>lease expired or revoked</span> : <TimeLeft lease={value} />)}
+      {value && <TimeLeft lease={value} />}
     </li>
   );
 }

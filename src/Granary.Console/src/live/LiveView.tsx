@@ -1,15 +1,17 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { parse, show, toText, type Bytes } from '../api/bytes';
+import { isLost } from '../api/client';
 import { prefixRange } from '../api/keys';
 import { Watch, type Change } from '../api/watch';
 import { Changes } from '../keys/HistoryPane';
 import { Failure } from '../ui/Dialog';
 import { number } from '../ui/format';
 import { go, link } from '../ui/route';
-import { useRedraw } from '../ui/store';
+import { useRedraw, useStore } from '../ui/store';
 import { placeOf, Rows, useSeen } from '../ui/VirtualList';
 import { LongKey } from './LongKey';
 import { Ring } from './ring';
+import { useLiveness, type Liveness } from './useLiveness';
 
 const kept = 2000;
 const keptBytes = 32 << 20;
@@ -30,7 +32,8 @@ export function LiveView({ params }: { params: URLSearchParams }) {
   const [kind, setKind] = useState('');
   const [isPaused, setPaused] = useState(false);
   const [selected, setSelected] = useState<Seen | null>(null);
-  const { flow, state, error } = useFlow(prefix, from);
+  const liveness = useLiveness(prefix, from);
+  const { flow, state, error } = useFlow(prefix, from, liveness);
   const all = useMemo(() => flow.newestFirst(), [flow, flow.clears, isPaused, isPaused ? 0 : flow.total]);
   const rows = useMemo(
     () => all.filter((one) => (kind === '' || (kind === 'delete') === one.isDelete) && (filter === '' || show(one.key).includes(filter))),
@@ -91,6 +94,12 @@ export function LiveView({ params }: { params: URLSearchParams }) {
           <span data-testid="total">{number(flow.total)} total</span>
         </p>
         {flow.compacted !== null && <p class="notice">Changes were missed: the history before revision {flow.compacted} has been compacted.</p>}
+        {liveness.restored && (
+          <p class="notice" role="alert">
+            The store has been restored or replaced, so earlier changes may be undone. The list starts again after revision{' '}
+            {liveness.restored.revision}.
+          </p>
+        )}
         <Failure error={error} />
         <div class="flow heads" aria-hidden="true">
           <span class="time">Received</span>
@@ -221,7 +230,9 @@ class Flow {
 
 const sizeOf = ({ key, after, before }: Change): number => 200 + key.length + (after?.value.length ?? 0) + (before?.value.length ?? 0);
 
-function useFlow(prefix: Bytes, from: string | null): { flow: Flow; state: string; error: Error | null } {
+function useFlow(prefix: Bytes, from: string | null, liveness: Liveness): { flow: Flow; state: string; error: Error | null } {
+  const { isStale, restored, onSeen } = liveness;
+  const lost = useStore(isLost);
   const redraw = useRedraw();
   const flow = useRef(new Flow());
   const [state, setState] = useState('connecting…');
@@ -238,9 +249,10 @@ function useFlow(prefix: Bytes, from: string | null): { flow: Flow; state: strin
         redraw();
       });
     };
-    const watch = new Watch(prefixRange(prefix), from, {
+    const watch = new Watch(prefixRange(prefix), restored ? String(BigInt(restored.revision) + 1n) : from, {
       onChanges: (changes) => {
         own.add(changes);
+        onSeen(changes.at(-1)!.revision);
         draw();
       },
       onFollowing: () => {
@@ -262,6 +274,7 @@ function useFlow(prefix: Bytes, from: string | null): { flow: Flow; state: strin
       clearInterval(timer);
       cancelAnimationFrame(frame);
     };
-  }, [prefix, from]);
-  return { flow: flow.current, state, error };
+  }, [prefix, from, restored]);
+  const trouble = error ? 'stopped' : lost ? 'reconnecting…' : isStale ? 'interrupted: the server does not respond' : null;
+  return { flow: flow.current, state: trouble ?? state, error };
 }

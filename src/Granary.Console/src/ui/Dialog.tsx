@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
+import { explain } from './explain';
 
 interface DialogProps {
   title: ComponentChildren;
@@ -79,7 +80,7 @@ export function Confirm({ title, children, action, progress, onConfirm, onClose 
 export const Failure = ({ error }: { error: Error | null }) =>
   error && (
     <p class="failure" role="alert">
-      {error.message}
+      {explain(error)}
     </p>
   );
 

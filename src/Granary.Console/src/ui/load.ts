@@ -1,35 +1,134 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { ConnectionError, epoch } from '../api/client';
-import { useStore } from './store';
+import { ApiError, epoch } from '../api/client';
+import { Store, useStore } from './store';
 
-export interface Loaded<T> {
+const defaultInterval = 5000;
+
+// A reload is overdue after this time plus twice the duration of the load before it.
+const overdueAfter = 4000;
+
+// The pause is at least this multiple of a load's duration, so that an open page does not keep the server busy with long scans.
+const pauseFactor = 4;
+
+interface State<T> {
   value: T | null;
   error: Error | null;
+  /** False during a periodic reload. */
   isLoading: boolean;
+  /** Whether the last reload has failed or is overdue. */
+  isStale: boolean;
+}
+
+const unloaded: State<never> = { value: null, error: null, isLoading: true, isStale: false };
+
+export interface Loaded<T> extends State<T> {
   reload: () => void;
 }
 
+export interface LoadOptions {
+  /** A change of this value causes a reload. */
+  again?: unknown;
+  /** The milliseconds between a response and the next request; null for a value that must not change by itself. */
+  interval?: number | null;
+}
+
+/** When each stale value on the page was loaded, in milliseconds since 1970. */
+export const staleLoads = new Store<readonly { at: number }[]>([]);
+
 /**
- * Asks the server when the component comes, when what it depends on changes, and when the server is back. What was there stays until then.
- * @param again It is asked again when this changes, as by a reload.
+ * Loads a value and keeps it current while the page is visible. If a reload fails, the value stays and counts as stale.
+ * A refusal ends the reloads until the user or the connection changes.
+ * @param depends A change of these discards the value.
  */
-export function useLoad<T>(ask: (signal: AbortSignal) => Promise<T>, depends: readonly unknown[], again?: unknown): Loaded<T> {
-  const [state, setState] = useState<{ value: T | null; error: Error | null; isLoading: boolean }>({ value: null, error: null, isLoading: true });
+export function useLoad<T>(
+  ask: (signal: AbortSignal, before: T | null) => Promise<T>,
+  depends: readonly unknown[],
+  { again, interval = defaultInterval }: LoadOptions = {},
+): Loaded<T> {
+  const [state, setState] = useState<State<T>>(unloaded);
   const [asked, setAsked] = useState(0);
   const now = useStore(epoch);
-  const last = useRef<readonly unknown[]>(depends);
+  const latestAsk = useRef(ask);
+  latestAsk.current = ask;
+  const last = useRef({ depends, value: null as T | null, at: 0, took: 0 });
+  const hasChanged = last.current.depends.some((one, index) => one !== depends[index]);
+
   useEffect(() => {
     const controller = new AbortController();
-    const isSame = last.current.every((one, index) => one === depends[index]);
-    last.current = depends;
-    setState((before) => ({ value: isSame ? before.value : null, error: null, isLoading: true }));
-    ask(controller.signal).then(
-      (value) => controller.signal.aborted || setState({ value, error: null, isLoading: false }),
-      (error: Error) => controller.signal.aborted || setState((before) => ({ value: before.value, error, isLoading: false })),
-    );
+    const { signal } = controller;
+    if (hasChanged) {
+      last.current = { depends, value: null, at: 0, took: 0 };
+    }
+    const kept = last.current;
+    const update = (changes: Partial<State<T>>): void => {
+      if (!signal.aborted) {
+        setState((before) => ({ ...before, value: kept.value, ...changes }));
+      }
+    };
+
+    // Returns whether another attempt makes sense.
+    const load = async (): Promise<boolean> => {
+      const start = performance.now();
+      const overdue = setTimeout(() => update({ isStale: true }), overdueAfter + 2 * kept.took);
+      try {
+        const value = await latestAsk.current(signal, kept.value);
+        signal.throwIfAborted();
+        Object.assign(kept, { value, at: Date.now(), took: performance.now() - start });
+        update({ error: null, isLoading: false, isStale: false });
+        return true;
+      } catch (error) {
+        if (error instanceof ApiError && error.isDenied) {
+          kept.value = null;
+        }
+        update({ error: error as Error, isLoading: false, isStale: true });
+        return !(error instanceof ApiError && error.isRefusal);
+      } finally {
+        clearTimeout(overdue);
+      }
+    };
+
+    update({ error: null, isLoading: true, ...(kept.value === null && { isStale: false }) });
+    void (async () => {
+      while (!signal.aborted && (await load()) && interval !== null) {
+        await visibleAfter(Math.max(interval, Math.min(pauseFactor * kept.took, 12 * interval)), signal);
+      }
+    })();
     return () => controller.abort();
   }, [...depends, asked, now, again]);
-  return { ...state, reload: () => setAsked((count) => count + 1) };
+
+  useEffect(() => {
+    if (!state.isStale || state.value === null) {
+      return undefined;
+    }
+    const entry = { at: last.current.at };
+    staleLoads.set([...staleLoads.value, entry]);
+    return () => staleLoads.set(staleLoads.value.filter((one) => one !== entry));
+  }, [state.isStale, state.value]);
+
+  // The effect runs after the first render with new dependencies, which must not show the value of the old ones.
+  return { ...(hasChanged ? unloaded : state), reload: () => setAsked((count) => count + 1) };
+}
+
+// Resolves immediately on an abort, so that a closed view leaves no timer or listener behind.
+function visibleAfter(milliseconds: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    let isDue = false;
+    const check = (): void => {
+      if (signal.aborted || (isDue && !document.hidden)) {
+        clearTimeout(timer);
+        document.removeEventListener('visibilitychange', check);
+        signal.removeEventListener('abort', check);
+        resolve();
+      }
+    };
+    const timer = setTimeout(() => {
+      isDue = true;
+      check();
+    }, milliseconds);
+    document.addEventListener('visibilitychange', check);
+    signal.addEventListener('abort', check);
+    check();
+  });
 }
 
 /** Renders once a second. */
@@ -39,39 +138,4 @@ export function useSeconds(): void {
     const timer = setInterval(() => tick((count) => count + 1), 1000);
     return () => clearInterval(timer);
   }, []);
-}
-
-export interface Polled<T> {
-  value: T | null;
-  error: Error | null;
-}
-
-/** Asks the server again and again. While it is away, or nobody sees the page, nothing is asked; a refusal ends it. */
-export function usePolled<T>(ask: (before: T | null, signal: AbortSignal) => Promise<T>, milliseconds: number): Polled<T> {
-  const [state, setState] = useState<Polled<T>>({ value: null, error: null });
-  const now = useStore(epoch);
-  useEffect(() => {
-    const controller = new AbortController();
-    let value: T | null = null;
-    let timer = 0;
-    const next = async (): Promise<void> => {
-      try {
-        if (value === null || !document.hidden) {
-          value = await ask(value, controller.signal);
-          setState({ value, error: null });
-        }
-        timer = setTimeout(() => void next(), milliseconds);
-      } catch (error) {
-        if (!controller.signal.aborted) {
-          setState((before) => ({ value: error instanceof ConnectionError ? before.value : null, error: error as Error }));
-        }
-      }
-    };
-    void next();
-    return () => {
-      controller.abort();
-      clearTimeout(timer);
-    };
-  }, [now]);
-  return state;
 }

@@ -1,8 +1,10 @@
 import { useState } from 'preact/hooks';
+import { hasFullAccess } from '../access/permissions';
 import { fromBase64, show } from '../api/bytes';
-import { settings } from '../api/client';
+import { session, settings } from '../api/client';
 import { Confirm, Failure } from '../ui/Dialog';
 import { bytes, number } from '../ui/format';
+import { useLoad } from '../ui/load';
 import { perform } from '../ui/perform';
 import { useStore } from '../ui/store';
 import { useReport, type Limit, type LimitStatus } from './api';
@@ -12,7 +14,8 @@ import { QuotaDialog, RateDialog } from './LimitDialogs';
 /** The quotas of prefixes and the request rates of users. */
 export function Limits({ refreshes }: { refreshes: number }) {
   const { value, error, reload } = useReport<{ limits?: LimitStatus[] }>('limit/list', {}, refreshes);
-  const { readOnly } = useStore(settings);
+  const { value: seesAll } = useLoad((signal) => hasFullAccess(session.value.user, signal), []);
+  const readOnly = useStore(settings).readOnly || !seesAll;
   const [dialog, setDialog] = useState<{ kind: 'quota' | 'rate'; edited: Limit | null } | null>(null);
   const [removed, setRemoved] = useState<Limit | null>(null);
   const set = (limit: Limit): Promise<void> => perform('/v3/granary/limit/set', { limit }, 'Limit set', reload);
@@ -32,7 +35,12 @@ export function Limits({ refreshes }: { refreshes: number }) {
         )}
       </div>
       <Failure error={error} />
-      {value && !value.limits && <p class="quiet">No limits are set.</p>}
+      {seesAll === false && (
+        <p class="notice">
+          You see only your own request rate and the quotas of prefixes that you may read. Other quotas may apply to you.
+        </p>
+      )}
+      {seesAll && !error && value && !value.limits && <p class="quiet">No limits are set.</p>}
       {value?.limits && (
         <Figures label="List of limits" texts={['Limit of']} figures={['Keys', 'Bytes', 'Requests/s per member']} hasActions={!readOnly}>
           {value.limits.map(({ limit, used_keys: keys, used_bytes: size, counting }) => (

@@ -1,4 +1,3 @@
-import { useEffect } from 'preact/hooks';
 import { call } from '../api/client';
 import type { Base64 } from '../api/types';
 import { useLoad, type Loaded } from '../ui/load';
@@ -70,20 +69,6 @@ export interface LimitStatus {
   counting?: boolean;
 }
 
-const refreshInterval = 5000;
-
 /** Loads a report, and keeps it current. */
 export const useReport = <T>(path: string, request: object, refreshes: number): Loaded<T> =>
-  useCurrent(useLoad((signal) => call<T>(`/v3/granary/${path}`, request, signal), [JSON.stringify(request)], refreshes));
-
-/** Reloads some seconds after each response while the page is visible. An error ends that until the next reload. */
-export function useCurrent<T>(loaded: Loaded<T>): Loaded<T> {
-  useEffect(() => {
-    if (loaded.isLoading || loaded.error) {
-      return undefined;
-    }
-    const timer = setInterval(() => document.hidden || loaded.reload(), refreshInterval);
-    return () => clearInterval(timer);
-  }, [loaded.isLoading, loaded.error]);
-  return loaded;
-}
+  useLoad((signal) => call<T>(`/v3/granary/${path}`, request, signal), [JSON.stringify(request)], { again: refreshes });
