@@ -79,7 +79,9 @@ function Switch({ isEnabled, canEdit, hasRoot, onSwitched }: SwitchProps) {
           {isEnabled ? 'Disable authentication' : 'Enable authentication'}
         </button>
       )}
-      {canEdit && !isEnabled && !hasRoot && <span class="quiet">To enable authentication, add the user root and grant it the root role.</span>}
+      {canEdit && !isEnabled && !hasRoot && (
+        <span class="quiet">To enable authentication, add the role root, add the user root, and grant that role to the user.</span>
+      )}
       {isAsking && (
         <Confirm
           title={isEnabled ? 'Disable authentication?' : 'Enable authentication?'}

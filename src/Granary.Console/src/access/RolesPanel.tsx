@@ -1,25 +1,12 @@
 import { useState } from 'preact/hooks';
-import { parse, prefixEnd, toBase64 } from '../api/bytes';
 import type { Permission } from '../api/types';
 import { Confirm } from '../ui/Dialog';
 import { FormDialog } from '../ui/FormDialog';
 import { perform } from '../ui/perform';
+import { GrantDialog } from './GrantDialog';
 import { rootRole, typeOf, wordsOf, type Role } from './permissions';
 
 type Asked = { what: 'add' } | { what: 'grant' | 'delete'; role: Role } | { what: 'revoke'; role: Role; permission: Permission };
-
-const aboutOne = 'this key only';
-const aboutPrefix = 'all keys with this prefix';
-const aboutOnwards = 'all keys from this key onward';
-
-/** The key and the end of a permission, as a person has said it. */
-function keysOf(written: string, about: string): { key: string; range_end?: string } {
-  const key = parse(written);
-  const start = toBase64(key === '' ? '\0' : key);
-  return about === aboutOne ? { key: toBase64(key) }
-    : about === aboutPrefix ? { key: start, range_end: toBase64(prefixEnd(key)) }
-    : { key: start, range_end: toBase64('\0') };
-}
 
 interface RolesPanelProps {
   roles: Role[];
@@ -89,21 +76,7 @@ export function RolesPanel({ roles, canEdit, onChanged }: RolesPanelProps) {
           onSubmit={({ name }) => send('/v3/auth/role/add', { name }, 'Role added')}
         />
       )}
-      {asked?.what === 'grant' && (
-        <FormDialog
-          title={<>Grant a permission to <bdi>{asked.role.name}</bdi></>}
-          action="Grant"
-          fields={[
-            { name: 'type', label: 'Permission', options: ['READ', 'WRITE', 'READWRITE'] },
-            { name: 'key', label: 'Key', isOptional: true },
-            { name: 'about', label: 'Applies to', options: [aboutPrefix, aboutOne, aboutOnwards] },
-          ]}
-          onClose={close}
-          onSubmit={({ type, key, about }) =>
-            send('/v3/auth/role/grant', { name: asked.role.name, perm: { permType: type, ...keysOf(key!, about!) } }, 'Permission granted')
-          }
-        />
-      )}
+      {asked?.what === 'grant' && <GrantDialog role={asked.role} onGranted={onChanged} onClose={close} />}
       {asked?.what === 'revoke' && (
         <Confirm
           title={<>Revoke a permission from <bdi>{asked.role.name}</bdi>?</>}

@@ -1,3 +1,4 @@
+import { discardDrafts } from '../ui/drafts';
 import { Store } from '../ui/store';
 
 /** What the server has refused, in its own words. */
@@ -146,17 +147,20 @@ const certificateRefusal = /^CommonName of client sending a request against gate
 
 async function refusalOf(answer: Response): Promise<ApiError> {
   const body = await answer.text();
+  if (certificateRefusal.test(body)) {
+    return new ApiError(
+      'The client certificate of this browser has a common name (CN). As in etcd, the JSON gateway rejects such certificates. ' +
+        'Open the console without a certificate, or with one that has no common name, and sign in with a user name and password.',
+      3,
+    );
+  }
+  const unexpected = `The server or a proxy in front of it responded with HTTP status ${answer.status}. Its log has the reason.`;
   try {
-    const { message, code } = JSON.parse(body) as { message: string; code: number };
-    return new ApiError(message, code);
+    const { message, code = 2 } = JSON.parse(body) as { message?: unknown; code?: number };
+    return new ApiError(typeof message === 'string' ? message : unexpected, code);
   } catch {
-    if (certificateRefusal.test(body)) {
-      return new ApiError(
-        'The client certificate of this browser has a common name (CN). As in etcd, the JSON gateway rejects such certificates. Open the console without a certificate, or with one that has no common name, and sign in with a user name and password.',
-        3,
-      );
-    }
-    return new ApiError(body.trim() || `${answer.status} ${answer.statusText}`, 2);
+    const isSentence = answer.headers.get('Content-Type')?.startsWith('text/plain') && body.trim() !== '';
+    return new ApiError(isSentence ? body.trim() : unexpected, 2);
   }
 }
 
@@ -211,6 +215,9 @@ export async function signInWithToken(given: string): Promise<void> {
 }
 
 function startSession(name: string, given: string): void {
+  if (name !== lastUser && !discardDrafts()) {
+    throw new Error('You are not signed in, because that would discard your changes. Close this dialog and copy them first.');
+  }
   token = given;
   session.set({ user: name, isAsked: false, isAnswering: false });
   if (name === lastUser) {

@@ -18,6 +18,7 @@ interface PagesProps<T> extends Pick<Listing, 'prefix' | 'size'> {
 /** The keys with a prefix, one page at a time. Give it a new key when its prefix or its filter changes. */
 export function Pages<T>({ source, prefix, size, matches = () => true, load, empty, children }: PagesProps<T>) {
   const [starts, setStarts] = useState<Bytes[]>([]);
+  const [hasTurned, setTurned] = useState(false);
   const [examined, setExamined] = useState(0);
   const from = starts.at(-1) ?? null;
   const loadPage = async (signal: AbortSignal) => {
@@ -34,6 +35,10 @@ export function Pages<T>({ source, prefix, size, matches = () => true, load, emp
   }, [value]);
 
   const next = value?.next ?? null;
+  const turn = (to: Bytes[]): void => {
+    setTurned(true);
+    setStarts(to);
+  };
   const end = from === null ? empty : 'There is nothing after the previous page.';
   const progress = examined > size + 1 ? `Searching: ${plural(examined, 'key')} read…` : 'Loading…';
   return (
@@ -42,16 +47,19 @@ export function Pages<T>({ source, prefix, size, matches = () => true, load, emp
       {!value && !error && <output class="quiet">{progress}</output>}
       {value && value.rows.length > 0 && children(value.rows)}
       {value?.rows.length === 0 && <p class="quiet">{next === null ? end : `No match in these ${plural(value.examined, 'key')}.`}</p>}
-      {(from !== null || next !== null) && (
+      {(hasTurned || next !== null) && (
         <div class="bar">
-          <button type="button" class="small" disabled={from === null} onClick={() => setStarts(starts.slice(0, -1))}>
-            Previous page
-          </button>
-          <button type="button" class="small" disabled={next === null} onClick={() => next !== null && setStarts([...starts, next])}>
-            Next page
-          </button>
+          <Turn label="Previous page" onTurn={from === null ? null : () => turn(starts.slice(0, -1))} />
+          <Turn label="Next page" onTurn={next === null ? null : () => turn([...starts, next])} />
         </div>
       )}
     </>
   );
 }
+
+// A button that is disabled, or removed, loses the keyboard's focus.
+const Turn = ({ label, onTurn }: { label: string; onTurn: (() => void) | null }) => (
+  <button type="button" class="small" aria-disabled={onTurn === null} onClick={() => onTurn?.()}>
+    {label}
+  </button>
+);

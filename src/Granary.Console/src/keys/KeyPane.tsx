@@ -104,11 +104,11 @@ export function KeyPane({ name, revision, onRevision, onClose, onWritten }: KeyP
           onClose={close}
           onConfirm={async () => {
             const outcome = await deleteIfUnchanged(name, dialog.pair.modRevision);
+            written();
             if (!outcome.isDone && outcome.theirs) {
               throw new Error(`Conflict: another client changed the key at revision ${outcome.theirs.modRevision}. Nothing was deleted. Close this dialog to review the new value.`);
             }
             announce('Key deleted');
-            written();
           }}
         >
           <bdi>{show(name)}</bdi> will be deleted unless it has changed since revision {dialog.pair.modRevision}.

@@ -201,30 +201,57 @@ function Toolbar({ prefix, separator, revision, onJump, onChange }: ToolbarProps
         value={written}
         onInput={(event) => setWritten(event.currentTarget.value)}
       />
-      <label class="pair">
-        <span>Separator</span>
-        <input
-          class="separator"
-          maxLength={8}
-          value={show(separator)}
-          onChange={(event) => onChange({ sep: event.currentTarget.value === '/' ? null : event.currentTarget.value, prefix: null })}
-        />
-      </label>
-      <label class="pair">
-        <span>Revision</span>
-        <input
-          class="revision"
-          inputMode="numeric"
-          pattern="[0-9]*"
-          placeholder="latest"
-          value={revision ?? ''}
-          onChange={(event) => onChange({ rev: /^[1-9][0-9]{0,18}$/.test(event.currentTarget.value) ? event.currentTarget.value : null })}
-        />
-      </label>
+      <Setting
+        label="Separator"
+        value={show(separator)}
+        field={{ class: 'separator', maxLength: 8 }}
+        onApply={(text) => onChange({ sep: text === '/' ? null : text, prefix: null })}
+      />
+      <Setting
+        label="Revision"
+        value={revision ?? ''}
+        field={{ class: 'revision', inputMode: 'numeric', pattern: '[1-9][0-9]{0,18}', placeholder: 'latest', title: 'A number from 1' }}
+        onApply={(rev) => onChange({ rev })}
+      />
       <button type="submit" class="unseen">
         Go
       </button>
     </form>
+  );
+}
+
+interface SettingProps {
+  label: string;
+  value: string;
+  field: { class: string; maxLength?: number; inputMode?: 'numeric'; pattern?: string; placeholder?: string; title?: string };
+  onApply: (text: string) => void;
+}
+
+/** A field that applies its text on Enter or when it loses the focus. It does not submit the form, which would navigate again. */
+function Setting({ label, value, field, onApply }: SettingProps) {
+  const [text, setText] = useState(value);
+  useEffect(() => setText(value), [value]);
+  const apply = (input: HTMLInputElement): void => {
+    if (input.value !== value && input.reportValidity()) {
+      onApply(input.value);
+    }
+  };
+  return (
+    <label class="pair">
+      <span>{label}</span>
+      <input
+        {...field}
+        value={text}
+        onInput={(event) => setText(event.currentTarget.value)}
+        onChange={(event) => apply(event.currentTarget)}
+        onKeyDown={(event) => {
+          if (event.key === 'Enter' && !event.isComposing) {
+            event.preventDefault();
+            apply(event.currentTarget);
+          }
+        }}
+      />
+    </label>
   );
 }
 

@@ -84,16 +84,16 @@ export function StreamsView() {
 function Row({ subscription, onSkip }: { subscription: Subscription; onSkip: (() => void) | null }) {
   return (
     <tr>
-      <th scope="row">
+      <th scope="row" class="wrapping">
         <bdi>{show(fromBase64(subscription.subscriber))}</bdi>
       </th>
-      <td>
+      <td class="wrapping">
         {subscription.is_prefix ? 'prefix' : 'key'} “<bdi>{show(fromBase64(subscription.key))}</bdi>”
       </td>
       <td>
         <bdi>{subscription.member}</bdi>
       </td>
-      <td>
+      <td class="wrapping">
         <bdi>{subscription.last_error}</bdi>
       </td>
       <Figure text={subscription.revision} />

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
+import { closeDraft, useDraft } from './drafts';
 import { explain } from './explain';
 
 interface DialogProps {
@@ -7,12 +8,12 @@ interface DialogProps {
   children: ComponentChildren;
   onClose: () => void;
   isWide?: boolean;
-  /** Whether something was written that would be lost: then Escape asks first. */
+  /** Whether something was written that would be lost: then leaving asks first. */
   isWritten?: boolean;
 }
 
 /** A dialog of the browser's own: it keeps the focus inside, and Escape ends it. */
-export function Dialog({ title, children, onClose, isWide, isWritten }: DialogProps) {
+export function Dialog({ title, children, onClose, isWide, isWritten = false }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
   useEffect(() => {
@@ -20,11 +21,10 @@ export function Dialog({ title, children, onClose, isWide, isWritten }: DialogPr
     element.current!.showModal();
     return () => before instanceof HTMLElement && before.focus();
   }, []);
+  useDraft(isWritten, onClose);
   const leave = (event: Event): void => {
     event.preventDefault();
-    if (!isWritten || confirm('Discard your changes?')) {
-      onClose();
-    }
+    closeDraft(isWritten, onClose);
   };
   return (
     <dialog
@@ -38,7 +38,7 @@ export function Dialog({ title, children, onClose, isWide, isWritten }: DialogPr
     >
       <header>
         <h2 id={id}>{title}</h2>
-        <button type="button" class="plain" aria-label="Close" onClick={onClose}>
+        <button type="button" class="plain" aria-label="Close" onClick={leave}>
           ✕
         </button>
       </header>

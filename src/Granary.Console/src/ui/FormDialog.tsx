@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { Dialog, Failure, useAction } from './Dialog';
+import { closeDraft } from './drafts';
 
 export interface FormField {
   name: string;
@@ -28,8 +29,9 @@ export function FormDialog({ title, action, fields, children, onSubmit, onClose 
   const [values, setValues] = useState<Record<string, string>>(() => Object.fromEntries(fields.map(({ name, options, initial }) => [name, initial ?? options?.[0] ?? ''])));
   const { run, isBusy, error } = useAction(() => onSubmit(values), onClose);
   const set = (name: string, value: string): void => setValues((before) => ({ ...before, [name]: value }));
+  const isWritten = fields.some(({ name, options, initial = '' }) => !options && values[name] !== initial);
   return (
-    <Dialog title={title} onClose={onClose}>
+    <Dialog title={title} onClose={onClose} isWritten={isWritten}>
       <form
         onSubmit={(event) => {
           event.preventDefault();
@@ -53,7 +55,7 @@ export function FormDialog({ title, action, fields, children, onSubmit, onClose 
         {children}
         <Failure error={error} />
         <footer>
-          <button type="button" onClick={onClose}>
+          <button type="button" onClick={() => closeDraft(isWritten, onClose)}>
             Cancel
           </button>
           <button type="submit" class="primary" disabled={isBusy}>

@@ -26,6 +26,9 @@ export function explain(error: Error): string {
   if (error instanceof ApiError) {
     return explanations.find(([pattern]) => pattern.test(error.message))?.[1] ?? error.message.replace(/^granary: /, '');
   }
+  if (error.name === 'AbortError') {
+    return 'This was canceled.';
+  }
   const isOfBrowser = error instanceof DOMException || error instanceof TypeError || error instanceof SyntaxError;
   return isOfBrowser ? `The browser could not finish this (${error.name}). Check the connection, and try again.` : error.message;
 }

@@ -1,3 +1,4 @@
+import { discardDrafts } from './drafts';
 import { Store } from './store';
 
 export const views = [
@@ -17,7 +18,13 @@ function current(): Route {
 }
 
 export const route = new Store<Route>(current());
-addEventListener('hashchange', () => route.set(current()));
+addEventListener('hashchange', ({ oldURL }) => {
+  if (discardDrafts()) {
+    route.set(current());
+  } else {
+    history.pushState(null, '', oldURL);
+  }
+});
 
 /** A link that can be shared: the part behind # never reaches a server. */
 export function link(view: View, params: Params = {}): string {
