@@ -80,6 +80,25 @@ public sealed class ApplicationTests(Browser browser) : ConsoleTest(browser)
         }
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_dead_silo_shows_whether_it_has_shut_down_or_crashed()
+    {
+        // A silo that starts at the address of another one declares it dead immediately.
+        var port = LoopbackPorts.Take();
+        await using var stopped = await Shop.Start(Server, ShortRetries, port);
+        await stopped.Stop();
+        await using var killed = await Shop.Start(Server, ShortRetries, port);
+        await killed.Kill();
+        await using var running = await Shop.Start(Server, ShortRetries, port);
+
+        var page = await Open("#/application", Laptop);
+
+        await Expect(Rows(page, "Silos")).ToHaveCountAsync(1);
+        await Expect(Rows(page, "Dead silos")).ToHaveTextAsync(
+            [new Regex(@"shopCrashed or cut off declared dead by shop-0\d.* ago\d.* ago$"), new Regex(@"shopShut down\d.* ago\d.* ago$")]);
+    }
+
     /// <summary>The rows of a table's body.</summary>
     internal static ILocator Rows(IPage page, string table) =>
         page.GetByRole(AriaRole.Table, new() { Name = table, Exact = true }).Locator("tbody tr");

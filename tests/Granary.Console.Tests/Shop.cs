@@ -9,7 +9,7 @@ internal sealed class Shop : IAsyncDisposable
     private readonly HttpClient _http = new() { BaseAddress = new Uri($"http://127.0.0.1:{LoopbackPorts.Take()}") };
     private readonly Daemon _process;
 
-    private Shop(Server store, TimeSpan retryTime)
+    private Shop(Server store, TimeSpan retryTime, int siloPort)
     {
         var folder = Path.Combine(Repository.Root, "samples", "Shop");
         var output = Path.GetRelativePath(Path.Combine(Repository.Root, "tests", "Granary.Console.Tests"), AppContext.BaseDirectory);
@@ -17,7 +17,7 @@ internal sealed class Shop : IAsyncDisposable
         [
             $"--urls={_http.BaseAddress}", $"--contentRoot={folder}", $"--ConnectionStrings:granary={store.Address}",
             "--Orleans:Name=shop-0", "--Orleans:Endpoints:AdvertisedIPAddress=127.0.0.1", "--Orleans:Endpoints:GatewayPort=0",
-            $"--Orleans:Endpoints:SiloPort={LoopbackPorts.Take()}", "--Orleans:Streaming:granary-queues:ProviderType=Granary",
+            $"--Orleans:Endpoints:SiloPort={siloPort}", "--Orleans:Streaming:granary-queues:ProviderType=Granary",
             $"--Orleans:Streaming:granary-queues:RetryTime={retryTime}",
         ];
         _process = new Daemon(Tool.Start("dotnet", [Path.Combine(folder, output, "Shop.dll"), .. settings]));
@@ -26,9 +26,9 @@ internal sealed class Shop : IAsyncDisposable
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Starts a shop that sells tea.</summary>
-    public static async Task<Shop> Start(Server store, TimeSpan retryTime)
+    public static async Task<Shop> Start(Server store, TimeSpan retryTime, int? siloPort = null)
     {
-        var shop = new Shop(store, retryTime);
+        var shop = new Shop(store, retryTime, siloPort ?? LoopbackPorts.Take());
         try
         {
             await Eventually.Holds("the shop listens", () => Task.FromResult(shop.IsListening()), Extended, Cancellation);
@@ -51,6 +51,10 @@ internal sealed class Shop : IAsyncDisposable
         await Post($"/carts/{customer}/tea");
         await Post($"/orders/{customer}");
     }
+
+    public Task Stop() => _process.Stop(Cancellation);
+
+    public Task Kill() => _process.Kill(Cancellation);
 
     public ValueTask DisposeAsync()
     {

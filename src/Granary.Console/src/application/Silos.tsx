@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact';
 import { show, type Bytes } from '../api/bytes';
 import { range, type KeyValue } from '../api/keys';
 import { common, isEmpty, prefixSpan, rangeOf, type Span } from '../api/spans';
@@ -12,15 +13,26 @@ import { Time } from './Time';
 // Orleans' SiloStatus, by its number.
 const statuses = ['None', 'Created', 'Joining', 'Active', 'Shutting down', 'Stopping', 'Dead'];
 const maxRows = 2000;
+const maxDead = 10;
 
 interface Silo {
   key: Bytes;
+  /** The address with its generation. */
+  id: string;
   cluster: string;
   address: string;
   name: string;
   status: string;
   startedAt: number;
   aliveAt: number;
+  suspicions: Suspicion[];
+}
+
+/** A silo's vote that another one is dead. A silo that stops by itself adds its own. */
+interface Suspicion {
+  /** The voter's address with its generation, as in the key of its row. */
+  by: string;
+  at: number;
 }
 
 /** The silos of all clusters, because the keys do not say which ServiceId a cluster has. */
@@ -37,17 +49,19 @@ export function Silos({ source, clusters }: { source: Source; clusters: Bytes[] 
       {running.length > 0 && (
         <Figures label="Silos" texts={['Silo', 'Address', 'Cluster', 'Status', 'Started', 'Last heartbeat']} figures={[]}>
           {running.map((silo) => (
-            <Row key={silo.key} silo={silo} />
+            <Row key={silo.key} silo={silo} state={<Status silo={silo} />} lastAt={silo.aliveAt} />
           ))}
         </Figures>
       )}
-      {silos.length > running.length && <p class="quiet">Not shown: {plural(silos.length - running.length, 'dead silo')}.</p>}
+      {silos.length > running.length && <DeadSilos silos={silos} />}
       {value?.some((rows) => rows.length >= maxRows) && <p class="notice">Only {number(maxRows)} silos of a cluster are read.</p>}
     </section>
   );
 }
 
-const Row = ({ silo }: { silo: Silo }) => (
+const Status = ({ silo: { status } }: { silo: Silo }) => <span class={status === 'Active' ? 'badge good' : 'badge'}>{status}</span>;
+
+const Row = ({ silo, state, lastAt }: { silo: Silo; state: ComponentChildren; lastAt: number }) => (
   <tr>
     <th scope="row">
       <bdi>{silo.name}</bdi>
@@ -58,17 +72,49 @@ const Row = ({ silo }: { silo: Silo }) => (
     <td>
       <bdi>{silo.cluster}</bdi>
     </td>
-    <td>
-      <span class={silo.status === 'Active' ? 'badge good' : 'badge'}>{silo.status}</span>
-    </td>
+    <td>{state}</td>
     <td>
       <Time at={silo.startedAt} />
     </td>
     <td>
-      <Time at={silo.aliveAt} />
+      <Time at={lastAt} />
     </td>
   </tr>
 );
+
+const diedAt = ({ suspicions, aliveAt }: Silo): number => suspicions.at(-1)?.at ?? aliveAt;
+
+function DeadSilos({ silos }: { silos: Silo[] }) {
+  const dead = silos.filter(({ status }) => status === 'Dead').toSorted((one, other) => diedAt(other) - diedAt(one));
+  return (
+    <>
+      <Figures label="Dead silos" texts={['Dead silo', 'Address', 'Cluster', 'Cause', 'Started', 'Dead since']} figures={[]}>
+        {dead.slice(0, maxDead).map((silo) => (
+          <Row key={silo.key} silo={silo} state={<Cause silo={silo} silos={silos} />} lastAt={diedAt(silo)} />
+        ))}
+      </Figures>
+      {dead.length > maxDead && <p class="quiet">Not shown: {plural(dead.length - maxDead, 'silo')} that died earlier.</p>}
+    </>
+  );
+}
+
+function Cause({ silo: { id, suspicions }, silos }: { silo: Silo; silos: Silo[] }) {
+  const last = suspicions.at(-1);
+  if (!last || last.by === id) {
+    return <span class="badge">{last ? 'Shut down' : 'Not recorded'}</span>;
+  }
+  const voter = silos.find((one) => one.id === last.by)?.name ?? last.by;
+  return (
+    <>
+      <span class="badge bad">Crashed or cut off</span> declared dead by <bdi>{voter}</bdi>
+    </>
+  );
+}
+
+const suspicionsOf = (json: unknown): Suspicion[] =>
+  (Array.isArray(json) ? (json as (Record<string, unknown> | null)[]) : [])
+    .map((one) => ({ by: String(one?.['By']), at: timeOf(one?.['At']) }))
+    .toSorted((one, other) => one.at - other.at);
 
 async function silosOf(cluster: Bytes, readable: Span[], signal: AbortSignal): Promise<Silo[]> {
   const rowPrefix = `${cluster}membership/silos/`;
@@ -80,12 +126,14 @@ async function silosOf(cluster: Bytes, readable: Span[], signal: AbortSignal): P
     const row = membersOf(value);
     return {
       key,
+      id: show(address),
       cluster: nameOf(cluster),
       address: show(address.replace(/@\d+$/, '')),
       name: typeof row['SiloName'] === 'string' ? row['SiloName'] : '–',
       status: statuses[Number(row['Status'])] ?? 'Unknown',
       startedAt: timeOf(row['StartTime']),
       aliveAt: Math.max(timeOf(row['IsAliveAt']), aliveAt.get(address) || 0),
+      suspicions: suspicionsOf(row['Suspicions']),
     };
   });
 }
