@@ -14,6 +14,7 @@ import { nameOf, root } from './names';
 import { QueueEntries, Queues } from './Queues';
 import { foldersOf, maxFolders, type Source } from './reading';
 import { Reminders } from './Reminders';
+import { Scheduled } from './Scheduled';
 import { Silos } from './Silos';
 
 interface Applications {
@@ -74,6 +75,7 @@ function Overview({ source, applications, onChanged }: { source: Source; applica
       </div>
       <Failure error={error} />
       {value && <Queues source={source} providers={value} />}
+      <Scheduled source={source} />
       {value?.map((provider) => (
         <DeadLetters key={provider} source={source} provider={provider} onChanged={onChanged} />
       ))}

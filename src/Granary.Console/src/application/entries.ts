@@ -22,6 +22,7 @@ export interface Entry {
   /** Describes the first items. */
   items: string[];
   failedAt: number;
+  dueAt: number;
   error: string | null;
 }
 
@@ -32,18 +33,25 @@ function entryOf(stored: KeyValue): Entry {
   const messages = elementsOf(fieldOf(entry, 1));
   const items = messages.slice(0, maxItems).flatMap((message) => elementsOf(decode(fieldOf(message, 1)?.bytes ?? '')));
   const counts = messages.flatMap((message) => fieldOf(message, 0) ?? []);
-
-  // A DateTimeOffset starts with its ticks. Their two highest bits are flags.
-  const ticks = fieldOf(fieldOf(entry, 3), 0)?.number;
   const error = fieldOf(entry, 4);
   return {
     stored,
     stream: streamOf(fieldOf(entry, 0)),
     itemCount: counts.reduce((sum, count) => sum + Number(signed(count, 32)), 0),
     items: items.slice(0, maxItems).map(describe),
-    failedAt: ticks === undefined ? NaN : Number((BigInt.asUintN(62, ticks) - ticksAt1970) / 10_000n),
+    failedAt: millisecondsOf(fieldOf(entry, 3)),
+    dueAt: millisecondsOf(fieldOf(entry, 5)),
     error: error?.kind === 'bytes' ? (toText(error.bytes) ?? show(error.bytes)) : null,
   };
+}
+
+// A DateTimeOffset has the ticks of its local time, whose two highest bits are flags, and then the ticks of its offset.
+function millisecondsOf(time: Field | undefined): number {
+  const [local, offset] = [fieldOf(time, 0), fieldOf(time, 1)];
+  if (!local) {
+    return NaN;
+  }
+  return Number((BigInt.asUintN(62, local.number) - (offset ? signed(offset, 64) : 0n) - ticksAt1970) / 10_000n);
 }
 
 /** The time at which the producer wrote an entry, or NaN. The last part of its key starts with a version 7 GUID. */
