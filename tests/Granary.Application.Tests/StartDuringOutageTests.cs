@@ -77,7 +77,8 @@ public sealed class StartDuringOutageTests : WebTest
         await Assert.ThrowsAsync<GranaryException>(() => Start(silo =>
         {
             silo.UseLocalhostClustering(LoopbackPorts.Take(), gatewayPort: 0);
-            silo.AddMemoryGrainStorage("PubSubStore").AddGranaryQueueStreams("queues").AddGranaryDurableSubscriptions();
+            silo.AddMemoryGrainStorage("PubSubStore").AddGranaryQueueStreams("queues");
+            silo.Services.PostConfigure<GrainTypeOptions>(static types => types.Classes.RemoveWhere(IsImplicitSubscriber));
             silo.Configure<ClusterMembershipOptions>(static membership => membership.MaxJoinAttemptTime = TimeSpan.FromSeconds(2));
             silo.Services.AddHealthChecks();
             silo.Services.AddGranaryClient(client =>
@@ -86,6 +87,8 @@ public sealed class StartDuringOutageTests : WebTest
                 client.CallTimeout = TimeSpan.FromMilliseconds(200);
             });
         }));
+
+        static bool IsImplicitSubscriber(Type type) => type.IsDefined(typeof(ImplicitStreamSubscriptionAttribute), inherit: true);
     }
 
     // The application is the other one of two members.
