@@ -12,7 +12,6 @@ internal sealed class ServiceIdCheck(
     Deployment deployment, IGranaryClient client, IOptions<ClusterOptions> cluster, ILogger<ServiceIdCheck> logger)
     : ILifecycleParticipant<ISiloLifecycle>
 {
-    private const string Root = "orleans/";
     private const int MaxNamedServices = 10;
 
     // Every start records the number of the service's queues, so a service without any state is known too.
@@ -52,28 +51,15 @@ internal sealed class ServiceIdCheck(
         return refusal is null ? true : throw new OrleansConfigurationException($"Granary cannot start: {refusal}");
     }
 
-    private async Task<List<string>> FindServices(CancellationToken cancellationToken)
-    {
-        List<string> services = [];
-        var rest = KeyRange.Prefix(Root);
-        while (services.Count < MaxNamedServices && await FirstKeyIn(rest, cancellationToken) is { } key)
-        {
-            var folder = key[Root.Length..].Split('/')[0];
-            var service = Uri.UnescapeDataString(folder);
-            if (service != Own && await HasState(service, cancellationToken))
-            {
-                services.Add(service);
-            }
-
-            rest = KeyRange.Between(KeyRange.Prefix($"{Root}{folder}/").End, rest.End);
-        }
-
-        return services;
-    }
+    private ValueTask<List<string>> FindServices(CancellationToken cancellationToken) => StoredServices
+        .Ids(keys => FirstKeyIn(keys, cancellationToken))
+        .Where(async (service, token) => service != Own && await HasState(service, token))
+        .Take(MaxNamedServices)
+        .ToListAsync(cancellationToken);
 
     private async Task<bool> HasState(string service, CancellationToken cancellationToken)
     {
-        var prefixes = OtherFolders.Select(folder => $"{Root}{Uri.EscapeDataString(service)}/{folder}/")
+        var prefixes = OtherFolders.Select(folder => $"{StoredServices.Root}{Uri.EscapeDataString(service)}/{folder}/")
             .Prepend(GranaryGrainStorage.PrefixOf(service));
         var found = await Task.WhenAll(prefixes.Select(prefix => FirstKeyIn(KeyRange.Prefix(prefix), cancellationToken)));
         return Array.Exists(found, static key => key is not null);

@@ -13,6 +13,7 @@ internal sealed class DryRun(
     GranaryMoveOptions options,
     MovedStorages storages,
     MoveObstacles obstacles,
+    StartVerdicts verdicts,
     OldListings listings,
     ReminderCopy reminders,
     ServingSilos silos,
@@ -47,6 +48,8 @@ internal sealed class DryRun(
             await Try($"the old {pair.Data}", () => CheckStorage(pair, cancellationToken));
         }
 
+        _tally.Notes.Add($"The move includes only these: {string.Join(", ", storages.AllData)}.");
+        _tally.Notes.AddRange(verdicts.Excluded(storages.AllData).Select(static data => $"The {data} does not move."));
         _tally.Problems.AddRange(_indexes.SelectMany(static index => index.Value.Describe(index.Key)));
         await Try("the quota", () => CheckQuota(cancellationToken));
         var duration = MoveDuration.Describe(MoveDuration.Of(_tally.Report().Moved));
@@ -85,6 +88,11 @@ internal sealed class DryRun(
         {
             _tally.Notes.Add(GranaryMove.Unlisted(pair));
             return;
+        }
+
+        if (states.Storage.SoleUsers is null && !await states.List(withPayloads: false, cancellationToken).AnyAsync(cancellationToken))
+        {
+            _tally.Notes.Add($"The old provider '{pair.Name}' has no states. If it should, check its connection and its keys.");
         }
 
         var reader = new RowReader(options, states, listings.ConverterOf(pair), _tally);

@@ -18,8 +18,8 @@ public sealed class GranaryMoveOptions
     public string? OldStore { get; set; }
 
     /// <summary>
-    /// Raise it to start over after a rollback, a rehearsal or a move back. Instead of being refused, that start deletes the states and
-    /// reminders of the earlier attempt from Granary. Each number acts at most once, so it can stay. The default is 1.
+    /// Raise it to start over after a rollback, a rehearsal or a move back. The next start then deletes the states and reminders
+    /// of the earlier attempt from Granary. Each number acts at most once, so it can stay. The default is 1.
     /// </summary>
     public int Attempt { get; set; } = 1;
 

@@ -61,10 +61,9 @@ internal sealed class ListedMove
             return false;
         }
 
-        // A grain that has read the row is its owner, even if the application would choose another.
+        // A grain that has read the row is its owner, even if the application would spell its key otherwise.
         var owner = _reader.OwnerOf(attribution);
-        var rows = attribution.Owners.Select(one => _states.RowOf(one.StateName, one.Grain)).Append(row.Key);
-        var isTaken = rows.Any(key => taken.Contains(Hashes.Of(key)));
+        var isTaken = IsTaken(row, attribution, owner, taken);
         if (isTaken && attribution.Doubt is not null && !await Exists(owner, cancellationToken))
         {
             _tally.CountChanged();
@@ -118,6 +117,13 @@ internal sealed class ListedMove
         return hasMoved;
     }
 
+    // Grains of several classes can read one row, so a read by one does not show that the others have no use for it.
+    private bool IsTaken(OldRow row, Attribution attribution, RowOwner? chosen, HashSet<UInt128> taken) => attribution.HasSeveralClasses
+        ? (chosen is null ? attribution.Owners : [chosen]).All(one => taken.Contains(HashWithClass(one.StateName, one.Grain)))
+        : attribution.Owners.Select(one => _states.RowOf(one.StateName, one.Grain)).Append(row.Key).Select(Hashes.Of).Any(taken.Contains);
+
+    private UInt128 HashWithClass(string stateName, GrainId grain) => Hashes.Of($"{grain.Type} {_states.RowOf(stateName, grain)}");
+
     private Bytes KeyOf(RowOwner owner) => _verbatim.KeyOf(owner.StateName, owner.Grain);
 
     private async Task<bool> Exists(RowOwner? owner, CancellationToken cancellationToken) =>
@@ -146,7 +152,7 @@ internal sealed class ListedMove
         return await siblings.ToAsyncEnumerable()
             .SelectMany(pair => StoredState.List(_client, pair.Own, withValues: false, cancellationToken)
                 .Concat(StoredState.List(_client, _keys.TombstonesOf(pair.Name), suffix: "", withValues: false, cancellationToken)))
-            .Select(state => Hashes.Of(_states.RowOf(state.Name, state.Grain)))
+            .SelectMany(state => (UInt128[])[Hashes.Of(_states.RowOf(state.Name, state.Grain)), HashWithClass(state.Name, state.Grain)])
             .ToHashSetAsync(comparer: null, cancellationToken);
     }
 

@@ -58,7 +58,7 @@ internal sealed partial class MoveBackStart(
         // In this order, because a silo that has moved back is listed too if it uses Granary's clustering.
         var serving = await silos.InGranary(cancellationToken);
         var (_, providers) = await Judge(cancellationToken);
-        if (providers.TrueForAll(static one => one.Phase == MovePhase.None))
+        if (providers.TrueForAll(static one => one.Phase is MovePhase.None or MovePhase.Excluded))
         {
             silos.Refuse(serving);
             throw new OrleansConfigurationException(
@@ -116,6 +116,13 @@ internal sealed partial class MoveBackStart(
 
         await RefuseServingSilos(cancellationToken);
         var view = await changes.Inspect(progress, pending, ProviderRole.MoveBack, cancellationToken);
+        if (!view.IsAccepted && view.Changed.TrueForAll(data => view.Contents[data] is { Count: 0 }))
+        {
+            throw new OrleansConfigurationException(
+                $"The old provider of the {view.Changed[0]} is empty, but had data when the move began. Check its connection, because " +
+                $"the copy is made only once. To move back to this database, {GranaryMoveOptions.RemedyOf(view.Entry)}.");
+        }
+
         if (!view.IsAccepted)
         {
             throw new OrleansConfigurationException(

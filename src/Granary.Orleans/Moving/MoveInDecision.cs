@@ -23,7 +23,9 @@ internal sealed class MoveInDecision(
 
             if (IsNewAttempt)
             {
-                return null;
+                return Discarded is [_, ..] || !providers.Exists(static one => one.Verdict == Verdict.Continue) ? null
+                    : $"{nameof(GranaryMoveOptions)}.{nameof(options.Attempt)} asks to start over, but Granary may have the only " +
+                    $"current data. To keep that, set it back to {progress.Record.Attempt}. To start over, move into an empty store.";
             }
 
             var startOver = $"set {nameof(GranaryMoveOptions)}.{nameof(options.Attempt)} to {progress.Record.Attempt + 1}";
@@ -36,8 +38,8 @@ internal sealed class MoveInDecision(
             }
 
             return view.IsAccepted ? null
-                : $"The old provider of the {view.Changed[0]} has been used since the move began, as after a rollback. To delete what " +
-                $"that attempt has stored in Granary, and move again, {startOver}. {keep}";
+                : $"The old provider of the {view.Changed[0]} has been used since the move began, as after a rollback, or has another " +
+                $"connection. To delete what that attempt has stored in Granary, and move again, {startOver}. {keep}";
         }
     }
 
@@ -47,9 +49,10 @@ internal sealed class MoveInDecision(
     private bool IsNewAttempt => options.Attempt > progress.Record.Attempt && !options.IsRehearsal;
 
     /// <summary>Returns the operations that record the decision, which are none for most starts.</summary>
-    public Operation[] Operations(MovedStorages storages)
+    public Operation[] Operations(MovedStorages storages, IEnumerable<MovedData> excluded)
     {
         List<Operation> operations = [.. Discarded.SelectMany(Deletions)];
+        operations.AddRange(excluded.Select(keys.Excluded).Where(key => !progress.Has(key)).Select(static key => Op.Put(key, default)));
         var record = progress.Record with { Attempt = Math.Max(options.Attempt, progress.Record.Attempt), Silos = view.Silos };
         foreach (var (data, phase, _) in providers)
         {

@@ -104,7 +104,8 @@ internal sealed partial class MoveInStart(
             MoveObstacles.Refuse(await obstacles.OfCutOver(cancellationToken));
         }
 
-        var recorded = await client.Txn().If(progress.Unchanged).Then(decision.Operations(storages)).CommitAsync(cancellationToken);
+        var operations = decision.Operations(storages, verdicts.Excluded(storages.AllData));
+        var recorded = await client.Txn().If(progress.Unchanged).Then(operations).CommitAsync(cancellationToken);
         if (recorded.HasSucceeded && decision.Discarded is [_, ..])
         {
             LogStartedOver(logger, options.Attempt, string.Join(", ", decision.Discarded));

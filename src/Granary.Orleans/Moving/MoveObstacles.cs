@@ -3,6 +3,8 @@ using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.GrainDirectory;
 using Orleans.Providers;
 using Orleans.Runtime;
@@ -16,10 +18,14 @@ internal sealed class MoveObstacles(
     GranaryMoveOptions options,
     MovedStorages storages,
     OldProviders old,
+    OldListings listings,
+    ReminderCopy reminders,
     MoveKeys keys,
     IServiceProvider services)
 {
     private const string DefaultName = ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
+    private const string OtherServices = "services";
+    private const int MaxNamedServices = 5;
 
     // Redis' and DynamoDB's.
     private static readonly string[] ExpirySettings = ["EntryExpiry", "TimeToLive"];
@@ -78,7 +84,39 @@ internal sealed class MoveObstacles(
             obstacles.Add(queued);
         }
 
+        var own = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        if (await ServicesIfEmpty(cancellationToken) is [_, ..] others && !others.Contains(own))
+        {
+            obstacles.Add(
+                $"The old providers have nothing of the ServiceId '{own}', but they have states of '{string.Join("', '", others)}'. Set " +
+                $"the ServiceId of the old release. If this application has stored nothing, {GranaryMoveOptions.RemedyOf(OtherServices)}.");
+        }
+
         return obstacles;
+    }
+
+    // With a mistyped ServiceId, the move would find nothing and succeed.
+    private async Task<List<string>> ServicesIfEmpty(CancellationToken cancellationToken)
+    {
+        List<OldStates> databases = [];
+        foreach (var pair in storages.All)
+        {
+            if (await listings.Of(pair, cancellationToken) is not { } states
+                || await states.List(withPayloads: false, cancellationToken).AnyAsync(cancellationToken))
+            {
+                return [];
+            }
+
+            databases.Add(states);
+        }
+
+        return options.Abandoned.Contains(OtherServices) || (await reminders.ReadOld(cancellationToken)).Count > 0
+            ? []
+            : await databases.ToAsyncEnumerable()
+                .SelectMany(states => states.Services(cancellationToken))
+                .Distinct()
+                .Take(MaxNamedServices)
+                .ToListAsync(cancellationToken);
     }
 
     private IEnumerable<string> OfExpiry() =>

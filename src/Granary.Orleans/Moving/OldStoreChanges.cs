@@ -22,19 +22,25 @@ internal sealed class OldStoreChanges(
         var hasNewSilo = progress.IsUnrecorded
             ? await silos.HasOldOneStartedLater(progress.ReturningSilos, cancellationToken)
             : progress.Record.Silos is { } known && strangers.Except(known).Any();
+
+        // An old release that has only read leaves the content as it was, but the team may still want to give up the attempt.
+        var isGivenUp = hasNewSilo && role == ProviderRole.MoveIn && options.Attempt > progress.Record.Attempt;
         foreach (var (data, phase, verdict) in providers)
         {
             var isFinished = verdict is Verdict.Continue or Verdict.CopyBack && phase != MovePhase.Moving;
             var mayIncludeOthers = (phase, verdict) is (MovePhase.Native, Verdict.CopyBack);
-            var now = isFinished && role == ProviderRole.MoveIn ? null : await Read(data, mayIncludeOthers, view, cancellationToken);
-            var hasChanged = (verdict, progress.Record.Of(data)?.Content, now) switch
+            var then = progress.Record.Of(data)?.Content;
+
+            // A provider that had nothing may have had the wrong connection or keys, so it is read after the move too.
+            var isSkipped = isFinished && role == ProviderRole.MoveIn && then is not { Count: 0 };
+            var now = isSkipped ? null : await Read(data, mayIncludeOthers, view, cancellationToken);
+            var hasChanged = (verdict, then, now) switch
             {
                 (Verdict.Begin or Verdict.StartOver, _, _) => false,
                 (Verdict.Choose, _, _) => true,
                 _ when phase == MovePhase.Native => now is { Count: > 0 },
-
-                // An application that has finished can move back to an empty database.
-                (_, { } then, not null) => now != then && !(isFinished && now.Count == 0),
+                (_, not null, not null) => now != then || isGivenUp,
+                (_, { Count: 0 }, null) when storages.Find(data.Storage) is { } pair && listings.Known(pair) is null => true,
                 _ => hasNewSilo,
             };
             view.Contents[data] = now;

@@ -31,7 +31,8 @@ internal sealed class RowReader(GranaryMoveOptions options, OldStates states, Pa
     {
         var choice = attribution.Owners is [] ? "" : $", or name the grain with {nameof(GranaryMoveOptions)}.{nameof(options.ChooseGrain)}";
         var likely = attribution.Owners is [] ? null : $"likely {string.Join(" or ", attribution.Owners.Select(static one => one.Grain))}";
-        tally.CountRemaining(row, $"{attribution.Doubt}. Call its grain, which moves it{choice}.", likely);
+        var remedy = attribution.Remedy ?? $"Call {(attribution.HasSeveralClasses ? "each likely" : "its")} grain, which moves it";
+        tally.CountRemaining(row, $"{attribution.Doubt}. {remedy}{choice}.", likely);
     }
 
     /// <summary>Returns null for a state that a serializer rejects, and counts it.</summary>

@@ -34,7 +34,7 @@ internal sealed class StartVerdicts(IServiceCollection registrations, IGranaryCl
             }
         }
 
-        if (all.Select(static one => MoveRules.RefusalOf(one.Verdict, one.Data)).FirstOrDefault(static one => one is not null) is { } why)
+        if (all.Select(one => MoveRules.RefusalOf(one.Verdict, one.Data, keys)).FirstOrDefault(static one => one is not null) is { } why)
         {
             throw new OrleansConfigurationException(why);
         }
@@ -48,6 +48,11 @@ internal sealed class StartVerdicts(IServiceCollection registrations, IGranaryCl
 
         return all[..moved.Count];
     }
+
+    /// <summary>Returns the storages whose states are in neither Granary nor memory, and that do not move.</summary>
+    public IEnumerable<MovedData> Excluded(IReadOnlyList<MovedData> moved) => Known().Except(moved).Where(data => data.Storage is { } name
+        && RoleOf(data, oldType: null) is ProviderRole.Other or ProviderRole.Missing
+        && (services.GetKeyedService<IGrainStorage>(name) is not { } provider || !OldProviders.IsVolatile(provider)));
 
     private IEnumerable<MovedData> Known() =>
         MovedStorages.NamesIn(registrations).Union(Classes.Storages).Select(static name => new MovedData(name)).Append(MovedData.Reminders);

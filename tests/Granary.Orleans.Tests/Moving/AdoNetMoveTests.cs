@@ -53,6 +53,36 @@ public sealed class AdoNetMoveTests(BothServers servers) : MoveTests(servers)
     }
 
     [Fact]
+    public async Task A_read_by_a_grain_of_another_class_does_not_take_the_row_from_its_owner()
+    {
+        await App.Run(Stage.Old, static old => old.Grains.GetGrain<IYardGrain>("north").Set(7));
+        await App.Run(Stage.In, static async moving =>
+        {
+            await moving.Grains.GetGrain<IShelfGrain>("north").Get();
+            Assert.Contains("Call each likely grain", await moving.RefusedFinish(), StringComparison.Ordinal);
+        });
+
+        await (App with { ChooseGrain = static _ => GrainId.Create("yard", "north") }).Run(Stage.In, static moving => moving.Finish());
+
+        await App.Run(Stage.Moved, static async alone => Assert.Equal(7, await alone.Grains.GetGrain<IYardGrain>("north").Get()));
+    }
+
+    [Fact]
+    public async Task A_word_that_is_stored_as_a_number_is_offered_in_both_cases()
+    {
+        await App.Run(Stage.Old, static old => Task.WhenAll(((string[])["cafe", "a+b", "42"]).Select(key => old.Counter(key).Add(1))));
+        var application = App with { ChooseGrain = static likely => likely.Where(IsCounter).ToList() is [var only] ? only : null };
+        await using var moving = await application.Start(Stage.In);
+
+        var report = await moving.Move.MoveAllAsync(Cancellation);
+
+        Assert.Equal((1, 2), (report.Moved, report.Remaining));
+        Assert.Contains("counter/CAFE or counter/cafe", string.Concat(report.RemainingStates.Values), StringComparison.Ordinal);
+
+        static bool IsCounter(GrainId grain) => $"{grain.Type}" == "counter";
+    }
+
+    [Fact]
     public async Task The_way_back_refuses_states_that_would_share_a_row_before_it_writes_anything()
     {
         await App.Run(Stage.Old, static old => old.Counter("changed").Add(1));

@@ -178,6 +178,33 @@ public abstract class MoveTests(BothServers servers) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_raised_attempt_starts_over_after_a_rollback_that_only_read_and_is_refused_without_one()
+    {
+        var second = App with { Attempt = 2 };
+        await App.Run(Stage.Old, static old => old.Counter("spoiled").Add(1));
+        await App.Run(Stage.In, static moving => moving.Counter("spoiled").Add(100));
+        Assert.Contains("set it back to 1", await Refusal(Stage.In, second), StringComparison.Ordinal);
+
+        await App.Run(Stage.Old, static old => old.Values("spoiled"));
+
+        await second.Run(Stage.In, static async moving => Assert.Equal(1, await moving.Counter("spoiled").Value()));
+    }
+
+    [Fact]
+    public async Task A_ServiceId_that_has_nothing_beside_another_is_refused_unless_the_application_says_so()
+    {
+        await App.Run(Stage.Old, static old => old.Counter("kept").Add(1));
+        var mistyped = App with { Service = "mistyped" + App.Service };
+        await mistyped.Run(Stage.Old, static _ => Task.CompletedTask);
+
+        var refusal = await Refusal(Stage.In, mistyped);
+
+        Assert.Contains($"but they have states of '{App.Service}'", refusal, StringComparison.Ordinal);
+        Assert.Contains(refusal, (await mistyped.DryRun()).Problems);
+        await mistyped.Abandoning(refusal).Run(Stage.In, static async empty => Assert.Equal(0, (await empty.Finish()).Total));
+    }
+
+    [Fact]
     public async Task A_dry_run_beside_the_old_release_finds_duplicates_and_a_small_quota_and_changes_nothing()
     {
         await using var small = await Server.Start(Product.Granary, Cancellation, "--engine=memory", "--quota-backend-bytes=1MiB");

@@ -9,8 +9,9 @@ namespace Granary.Orleans.Tests.Moving;
 /// <summary>A database that an application moves from, with Orleans' own providers for it.</summary>
 public sealed record OldDatabase(Kind Kind, string Connection)
 {
-    private static readonly string[] Storages = ["Default", "PubSubStore"];
     private static readonly string[] MembershipTables = ["silos", "silo_versions"];
+
+    public string[] Storages { get; init; } = ["Default", "PubSubStore"];
 
     public void AddProviders(ISiloBuilder silo)
     {

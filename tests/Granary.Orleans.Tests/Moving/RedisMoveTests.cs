@@ -153,6 +153,49 @@ public sealed class RedisMoveTests(BothServers servers) : MoveTests(servers)
     }
 
     [Fact]
+    public async Task A_storage_whose_old_provider_is_dropped_neither_moves_into_another_nor_starts_empty()
+    {
+        var redis = ConfigurationOptions.Parse(App.Old.Connection);
+        await App.Run(Stage.Old, static old => old.Grains.GetGrain<IBasketGrain>("basket").Add(), silo =>
+            silo.AddRedisGrainStorage("baskets", options => options.ConfigurationOptions = redis));
+        await App.Run(Stage.In, static async moving =>
+            Assert.Contains("storage 'baskets', which has no such provider", await moving.RefusedFinish(), StringComparison.Ordinal));
+        await (App with { Abandoned = ["states/basket/"] }).Run(Stage.In, static moving => moving.Finish());
+
+        var refusal = await Refusal(Stage.Moved, configure: static silo => silo.AddGranaryGrainStorage("baskets"));
+
+        await using var store = new GranaryClient(App.Store);
+        await store.DeleteAsync(refusal.Split("delete the key ")[1].TrimEnd('.'), cancellationToken: Cancellation);
+        await using var alone = await App.Start(Stage.Moved, static silo => silo.AddGranaryGrainStorage("baskets"));
+        Assert.Equal(1, await alone.Grains.GetGrain<IBasketGrain>("basket").Add());
+    }
+
+    [Fact]
+    public async Task A_move_that_has_finished_with_an_empty_database_starts_over_with_the_right_one()
+    {
+        await App.Run(Stage.Old, static old => old.Counter("kept").Add(1));
+        Assert.Contains("'Default' has no states", (await App.DryRun(UseEmptyDatabase)).ToString(), StringComparison.Ordinal);
+        await App.Run(Stage.In, static moving => moving.Finish(), UseEmptyDatabase);
+
+        Assert.Contains("or has another connection", await Refusal(Stage.In), StringComparison.Ordinal);
+
+        await (App with { Attempt = 2 }).Run(Stage.In, static async moving => Assert.Equal(1, await moving.Counter("kept").Value()));
+    }
+
+    [Fact]
+    public async Task The_way_back_to_an_empty_database_must_be_confirmed()
+    {
+        await App.Run(Stage.Old, static old => old.Counter("changed").Add(1));
+        await App.Run(Stage.In, static moving => Task.WhenAll(moving.Counter("changed").Add(1), moving.Finish()));
+
+        var refusal = await Refusal(Stage.Back, configure: UseEmptyDatabase);
+
+        Assert.Contains("is empty, but had data when the move began", refusal, StringComparison.Ordinal);
+        await using var back = await App.Abandoning(refusal).Start(Stage.Back, UseEmptyDatabase);
+        Assert.Equal(2, await back.Counter("changed").Value());
+    }
+
+    [Fact]
     public async Task A_move_does_not_finish_after_an_old_silo_has_written_beside_it()
     {
         await App.Run(Stage.Old, static old => old.Counter("split").Add(1));
@@ -199,4 +242,7 @@ public sealed class RedisMoveTests(BothServers servers) : MoveTests(servers)
     protected override Task KillDatabase() => _redis.Kill(Cancellation);
 
     private static IDiaryGrain Diary(RunningSilo silo, string key) => silo.Grains.GetGrain<IDiaryGrain>(key);
+
+    private void UseEmptyDatabase(ISiloBuilder silo) => silo.Services.Configure<RedisStorageOptions>(
+        "Default", options => options.ConfigurationOptions = ConfigurationOptions.Parse($"{App.Old.Connection},defaultDatabase=1"));
 }

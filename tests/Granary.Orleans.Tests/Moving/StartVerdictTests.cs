@@ -23,6 +23,7 @@ public sealed class StartVerdictTests(BothServers servers)
     private static readonly Dictionary<MovePhase, string[]> Expected = new()
     {
         [MovePhase.None] = ["1", "1", "nothing to move back", "0", "1", "starts"],
+        [MovePhase.Excluded] = ["2", "2", "nothing to move back", "has left out", "2", "starts"],
         [MovePhase.Native] = ["both stores have data", Used, "would overwrite it", "1", "1", "starts"],
         [MovePhase.Rehearsal] = [Rehearsed, "2", Rehearsed, Rehearsed, "1", "starts"],
         [MovePhase.Moving] = ["2", Used, "2", Unfinished, Outdated, Unfinished],
@@ -42,7 +43,7 @@ public sealed class StartVerdictTests(BothServers servers)
     {
         var phase = Enum.Parse<MovePhase>(name);
         await using var redis = await RedisServer.Start(Cancellation);
-        var database = new OldDatabase(ComparedStores.Kind.Redis, $"127.0.0.1:{redis.Port}");
+        var database = new OldDatabase(ComparedStores.Kind.Redis, $"127.0.0.1:{redis.Port}") { Storages = [] };
         foreach (var role in Enum.GetValues<ProviderRole>())
         {
             var service = $"{Guid.NewGuid():N}";
@@ -63,6 +64,7 @@ public sealed class StartVerdictTests(BothServers servers)
         await (phase switch
         {
             MovePhase.None => Task.CompletedTask,
+            MovePhase.Excluded => MoveAnotherStorage(),
             MovePhase.Native => Step(ProviderRole.Granary),
             MovePhase.Rehearsal => Step(ProviderRole.Rehearsal),
             MovePhase.Finished or MovePhase.Alone => Step(ProviderRole.MoveIn, static silo => silo.Finish()),
@@ -81,6 +83,13 @@ public sealed class StartVerdictTests(BothServers servers)
             await using var silo = await Start(app, role);
             await Basket(silo).Add();
             await (more?.Invoke(silo) ?? Task.CompletedTask);
+        }
+
+        async Task MoveAnotherStorage()
+        {
+            await using var silo = await Start(app with { Storages = ["unused"] }, ProviderRole.MoveIn);
+            await Basket(silo).Add();
+            await silo.Finish();
         }
 
         async Task FinishAsLastRelease()
@@ -104,7 +113,7 @@ public sealed class StartVerdictTests(BothServers servers)
         }
     }
 
-    // Only the storage of the baskets differs, so the reminders are Granary's throughout.
+    // Only the storage of the baskets differs, so the reminders and the default storages are Granary's throughout.
     private static Task<RunningSilo> Start(MovingApplication app, ProviderRole role)
     {
         var stage = role switch
@@ -117,7 +126,12 @@ public sealed class StartVerdictTests(BothServers servers)
         var redis = ConfigurationOptions.Parse(app.Old.Connection);
         return app.Start(stage, silo =>
         {
-            silo.UseGranaryClustering().UseGranaryReminderService();
+            silo.UseGranaryClustering().UseGranaryReminderService().AddGranaryGrainStorageAsDefault().AddGranaryGrainStorage("PubSubStore");
+            if (app.Storages is ["unused"])
+            {
+                silo.AddRedisGrainStorage("unused", options => options.ConfigurationOptions = redis);
+            }
+
             _ = role switch
             {
                 ProviderRole.Missing => silo,

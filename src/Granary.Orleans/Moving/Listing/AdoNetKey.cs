@@ -10,6 +10,8 @@ internal readonly record struct AdoNetKey(long N0, long N1, string? Extension)
 
     public IdSpan AsInteger => GrainIdKeyExtensions.CreateIntegerKey(N1, Extension);
 
+    public IdSpan AsLowerCaseInteger => IdSpan.Create(Extension is null ? $"{N1:x}" : $"{N1:x}+{Extension}");
+
     /// <summary>Whether the extension is the whole key of a grain, so that its spelling is known.</summary>
     public bool IsText => this is { N0: 0, N1: 0, Extension: [_, ..] } && Of(IdSpan.Create(Extension)) == this;
 

@@ -75,26 +75,51 @@ internal sealed class AdoNetStates(
         }
     }
 
+    public override async IAsyncEnumerable<string> Services([EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        await using var connection = await Open(cancellationToken);
+        await using var command = connection.CreateCommand();
+        command.CommandText = $"SELECT DISTINCT ServiceId FROM {Table}";
+        command.CommandTimeout = 0;
+        await using var reader = await command.ExecuteReaderAsync(cancellationToken);
+        while (await reader.ReadAsync(cancellationToken))
+        {
+            yield return reader.GetString(0);
+        }
+    }
+
     public override Attribution Attribute(OldRow row)
     {
         var key = AdoNetKey.Of(row.Grain.Key);
         var named = StateContents.TypeNameIn(row.Payload.Span) is { } name ? _named.GetOrAdd(name, Resolve) : null;
         var classes = Storage.Classes.WithState(row.StateName).Where(one => KeyOf(one.Class, key) is not null).ToList();
-        var owners = classes.Where(static one => !one.Class.ContainsGenericParameters)
-            .SelectMany(one => Storage.OwnersOf(row.StateName, new GrainId(one.Type, KeyOf(one.Class, key)!.Value)))
-            .Where(owner => MayHave(owner.Type!))
+        var grains = classes.Where(static one => !one.Class.ContainsGenericParameters)
+            .Select(one => new GrainId(one.Type, KeyOf(one.Class, key)!.Value))
             .ToList();
+        var owners = grains.SelectMany(grain => Storage.OwnersOf(row.StateName, grain)).Where(owner => MayHave(owner.Type!)).ToList();
         owners = owners.Count > 1 && owners.FindAll(owner => isReadable(owner.Type!, row)) is [_, ..] readers ? readers : owners;
         var mayBeGeneric = classes.Exists(one =>
             one.Class.ContainsGenericParameters && Array.Exists(one.States, state => state.Name == row.StateName && MayHave(state.Type)));
-        return new Attribution(owners, owners switch
+        if (owners is [] && !mayBeGeneric && Storage.OfReplacedStorage(grains.Select(grain => (row.StateName, grain))) is { } replaced)
+        {
+            return replaced;
+        }
+
+        return new Attribution([.. owners.SelectMany(Spellings)], owners switch
         {
             _ when mayBeGeneric => "It may belong to a generic grain class, whose type arguments ADO.NET does not store",
             [] => "No grain class declares it, and ADO.NET does not store its grain's type",
-            [var one] when key.IsText || !HasStringKey(classes.Find(owner => owner.Type == one.Grain.Type)!.Class) => null,
+            [var one] when !HasLostSpelling(one) => null,
             [_] => "Its grain has a string key that looks like a number or a GUID, which ADO.NET stores without case and leading zeros",
             _ => "Several grain classes declare such a state, and ADO.NET does not store its grain's type",
         });
+
+        bool HasLostSpelling(RowOwner owner) => !key.IsText && HasStringKey(classes.Find(one => one.Type == owner.Grain.Type)!.Class);
+
+        // A word such as "cafe" is stored as a hexadecimal number, and is as likely in one case as in the other.
+        IEnumerable<RowOwner> Spellings(RowOwner owner) => HasLostSpelling(owner) && key.N0 == 0
+            ? new[] { owner, owner with { Grain = new GrainId(owner.Grain.Type, key.AsLowerCaseInteger) } }.Distinct()
+            : [owner];
 
         bool MayHave(Type declared) => named is null || named.IsAssignableTo(declared) || declared.IsGenericParameter
             || (declared.ContainsGenericParameters && (named.IsGenericType || named.IsArray || named.BaseType != typeof(object)));

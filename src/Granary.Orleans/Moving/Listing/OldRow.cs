@@ -27,8 +27,13 @@ internal sealed record RowOwner(string Storage, string StateName, GrainId Grain,
 
 /// <summary>The possible owners of a row.</summary>
 /// <param name="Owners">They may be in other storages, because the providers' keys do not have the storage's name.</param>
-/// <param name="Doubt">Why the owner is not certain, with the remedy; null if there is exactly one.</param>
+/// <param name="Doubt">Why the owner is not certain; null if there is exactly one.</param>
 internal sealed record Attribution(IReadOnlyList<RowOwner> Owners, string? Doubt = null)
 {
+    /// <summary>What makes the row move, if calling its grain does not.</summary>
+    public string? Remedy { get; init; }
+
+    public bool HasSeveralClasses => Owners.Any(owner => owner.Grain.Type != Owners[0].Grain.Type);
+
     public bool IsOutside(string storage) => Owners.Count > 0 && !Owners.Any(owner => owner.Storage == storage);
 }

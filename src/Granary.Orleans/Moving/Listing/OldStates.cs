@@ -20,6 +20,9 @@ internal abstract class OldStates(ListedStorage storage)
     public abstract IAsyncEnumerable<OldRow> List(bool withPayloads, CancellationToken cancellationToken);
 
     public abstract Attribution Attribute(OldRow row);
+
+    /// <summary>Lists the IDs of the services that have states in this database, with repetitions.</summary>
+    public abstract IAsyncEnumerable<string> Services(CancellationToken cancellationToken);
 }
 
 /// <summary>What a listing needs to know of the silo.</summary>
@@ -39,4 +42,13 @@ internal sealed record ListedStorage(string Name, IReadOnlyList<string> Siblings
         .Where(state => state.Name == stateName && Siblings.Contains(state.Storage))
         .Select(state => new RowOwner(state.Storage, stateName, grain, state.Type))
         .Distinct();
+
+    /// <summary>Returns null unless a class declares one of the states in a storage that no longer has this kind of provider.</summary>
+    public Attribution? OfReplacedStorage(IEnumerable<(string Name, GrainId Grain)> states) => states
+        .SelectMany(one => Classes.StatesOf(one.Grain).Where(state => state.Name == one.Name && !Siblings.Contains(state.Storage)))
+        .Select(static state => new Attribution([], $"Its class declares it in the storage '{state.Storage}', which has no such provider")
+        {
+            Remedy = "Register the old provider of that name before MoveToGranary()",
+        })
+        .FirstOrDefault();
 }

@@ -24,6 +24,18 @@ internal sealed class OldStoreStates(ListedStorage storage, IGranaryClient clien
             };
         });
 
+    public override IAsyncEnumerable<string> Services(CancellationToken cancellationToken)
+    {
+        return StoredServices.Ids(FirstKeyIn)
+            .Where(async (service, _) => await FirstKeyIn(KeyRange.Prefix(GranaryGrainStorage.PrefixOf(service))) is not null);
+
+        async Task<string?> FirstKeyIn(KeyRange keys)
+        {
+            var read = await client.RangeAsync(keys, new RangeOptions { Limit = 1, KeysOnly = true }, cancellationToken);
+            return read.KeyValues is [var first] ? first.Key.ToString() : null;
+        }
+    }
+
     public override Attribution Attribute(OldRow row) =>
         new([Storage.OwnersOf(row.StateName, row.Grain).FirstOrDefault() ?? new RowOwner(Storage.Name, row.StateName, row.Grain, null)]);
 }

@@ -40,10 +40,12 @@ internal sealed class RedisConnection : IAsyncDisposable
         return new RedisConnection(options.Property("ConfigurationOptions")!.GetType().Assembly, connection[0]!, (bool)connection[1]!);
     }
 
+    public IAsyncEnumerable<object> KeysUnder(string prefix) =>
+        KeysLike(string.Concat(prefix.Select(static one => one is '\\' or '*' or '?' or '[' or ']' ? $"\\{one}" : $"{one}")) + "*");
+
     /// <summary>Scans each primary. A key may come more than once.</summary>
-    public IAsyncEnumerable<object> KeysUnder(string prefix)
+    public IAsyncEnumerable<object> KeysLike(string pattern)
     {
-        var pattern = string.Concat(prefix.Select(static one => one is '\\' or '*' or '?' or '[' or ']' ? $"\\{one}" : $"{one}")) + "*";
         var scan = TypeOf("IServer").GetMethod("KeysAsync")!;
         var box = typeof(RedisConnection).GetMethod(nameof(Box), BindingFlags.NonPublic | BindingFlags.Static)!
             .MakeGenericMethod(TypeOf("RedisKey"));

@@ -9,10 +9,11 @@ internal sealed class RedisStates(ListedStorage storage, object options, string 
 {
     public const string ProviderClass = "Orleans.Persistence.RedisGrainStorage";
 
+    private const string Folder = "/state/";
     private const int KeysPerPage = 256;
     private const string NoExpiry = "-1";
 
-    private readonly string _prefix = $"{serviceId}/state/";
+    private readonly string _prefix = serviceId + Folder;
 
     public override object Database => $"{options.Property("ConfigurationOptions")}" is [_, ..] text ? text : options;
 
@@ -52,6 +53,15 @@ internal sealed class RedisStates(ListedStorage storage, object options, string 
         }
     }
 
+    public override async IAsyncEnumerable<string> Services([EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        await using var redis = await RedisConnection.Open(options, cancellationToken);
+        await foreach (var key in redis.KeysLike($"*{Folder}*").Select(static key => key.ToString()!).WithCancellation(cancellationToken))
+        {
+            yield return key[..key.IndexOf(Folder, StringComparison.Ordinal)];
+        }
+    }
+
     // Both the grain's key and the state's name may have slashes.
     public override Attribution Attribute(OldRow row)
     {
@@ -68,6 +78,7 @@ internal sealed class RedisStates(ListedStorage storage, object options, string 
         {
             ([_], _) => new Attribution(declared),
             ([_, ..], _) => new Attribution(declared, "Its key fits several states that grain classes declare"),
+            _ when Storage.OfReplacedStorage(splits.Select(static split => (split.StateName, split.Grain))) is { } replaced => replaced,
             (_, [_]) when !Storage.HasRival => new Attribution(splits),
             (_, [_]) => new Attribution(splits, "No grain class declares it, so it may belong to another storage"),
             _ => new Attribution(splits, "No grain class declares it, and its key does not show where the grain's ID ends"),

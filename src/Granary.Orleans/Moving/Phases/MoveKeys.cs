@@ -39,6 +39,9 @@ internal sealed class MoveKeys(IOptions<ClusterOptions> cluster)
     /// <summary>Has a key for each provider whose data has been copied back.</summary>
     public string CopiesBack => $"{Prefix}back/";
 
+    /// <summary>Has a key for each storage that a move has left out.</summary>
+    public string Exclusions => $"{Prefix}excluded/";
+
     /// <summary>The entries of Granary's grain directories.</summary>
     public KeyRange Directories => KeyRange.Prefix($"orleans/{Uri.EscapeDataString(cluster.Value.ClusterId)}/directory/");
 
@@ -52,6 +55,8 @@ internal sealed class MoveKeys(IOptions<ClusterOptions> cluster)
     public string Finished(MovedData data) => $"{Prefix}finished/{data.Folder}";
 
     public string CopiedBack(MovedData data) => CopiesBack + data.Folder;
+
+    public string Excluded(MovedData data) => Exclusions + data.Folder;
 
     public string TombstonesOf(string storage) => $"{Tombstones}{Uri.EscapeDataString(storage)}/";
 

@@ -6,6 +6,9 @@ internal enum MovePhase
     /// <summary>No move has included it, and Granary has none.</summary>
     None,
 
+    /// <summary>A move has left it out, so its data is in another provider.</summary>
+    Excluded,
+
     /// <summary>No move has included it, but Granary has some.</summary>
     Native,
 

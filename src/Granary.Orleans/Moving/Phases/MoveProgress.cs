@@ -28,8 +28,9 @@ internal sealed class MoveProgress
     public Condition[] Unchanged =>
         [When.ModRevision(_keys.Record) == RevisionOf(_keys.Record), When.ModRevision(_keys.Phase) == RevisionOf(_keys.Phase)];
 
-    /// <summary>The data that has taken part in a move in either direction.</summary>
-    public IEnumerable<MovedData> Recorded => Record.Providers.Keys.Union(NamesIn(_keys.CopiesBack)).Select(MovedData.OfFolder);
+    /// <summary>The data that has taken part in a move in either direction, or that a move has left out.</summary>
+    public IEnumerable<MovedData> Recorded =>
+        Record.Providers.Keys.Union(NamesIn(_keys.CopiesBack)).Union(NamesIn(_keys.Exclusions)).Select(MovedData.OfFolder);
 
     public IEnumerable<string> ReturningSilos => NamesIn(_keys.ReturningSilos);
 
@@ -60,7 +61,8 @@ internal sealed class MoveProgress
         }
 
         var hasData = (await _client.RangeAsync(_keys.Of(data), FirstKey, cancellationToken)).KeyValues.Count > 0;
-        return UnrecordedPhaseOf(role, isMove, hasData) ?? (hasData ? MovePhase.Native : MovePhase.None);
+        var withoutData = Has(_keys.Excluded(data)) ? MovePhase.Excluded : MovePhase.None;
+        return UnrecordedPhaseOf(role, isMove, hasData) ?? (hasData ? MovePhase.Native : withoutData);
     }
 
     // That move has included the providers that this start moves. Without a move in this start, it may have included any.

@@ -10,6 +10,7 @@ internal static class MoveRules
     private static readonly Dictionary<MovePhase, Verdict[]> Table = new()
     {
         [MovePhase.None] = [Begin, Begin, Serve, Serve, Serve, Serve],
+        [MovePhase.Excluded] = [Begin, Begin, Serve, RefuseExcluded, Serve, Serve],
         [MovePhase.Native] = [Choose, RefuseUsedStore, CopyBack, Serve, Serve, Serve],
         [MovePhase.Rehearsal] = [StartOver, Serve, RefuseRehearsed, RefuseRehearsed, Serve, Serve],
         [MovePhase.Moving] = [Continue, RefuseUsedStore, CopyBack, RefuseUnfinished, RefuseOldProvider, RefuseUnfinished],
@@ -22,7 +23,7 @@ internal static class MoveRules
     public static Verdict Of(MovePhase phase, ProviderRole role) => Table[phase][(int)role];
 
     /// <summary>Returns the cause and the remedy, or null if the verdict is no refusal.</summary>
-    public static string? RefusalOf(Verdict verdict, MovedData data) => verdict switch
+    public static string? RefusalOf(Verdict verdict, MovedData data, MoveKeys keys) => verdict switch
     {
         RefuseUsedStore => $"This store already has data of the {data}. Rehearse with an empty store.",
         RefuseRehearsed => $"This store has been used for a rehearsal, so its data of the {data} is outdated. Delete the store.",
@@ -33,6 +34,8 @@ internal static class MoveRules
             "return to it with MoveBackFromGranary().",
         RefuseMissing => $"A move has taken the {data} to Granary, but this silo has no provider of that name. Add " +
             $"AddGranaryGrainStorage(\"{data.Storage}\").",
+        RefuseExcluded => $"The move to Granary has left out the {data}, so its grains would start empty. Register its old provider, " +
+            $"and include it in MoveToGranary(). If it has no states to keep, delete the key {keys.Excluded(data)}.",
         RefuseLeft => $"The application has left this store, so its data of the {data} is outdated. Register the provider to which it " +
             "has moved back, and add MoveToGranary() to move in again.",
         _ => null,

@@ -25,5 +25,6 @@ internal enum Verdict
     RefuseUnfinished,
     RefuseOldProvider,
     RefuseMissing,
+    RefuseExcluded,
     RefuseLeft,
 }

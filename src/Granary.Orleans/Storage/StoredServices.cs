@@ -1,0 +1,21 @@
+using Granary.Client;
+
+namespace Granary.Orleans.Storage;
+
+/// <summary>Finds the applications that share a store.</summary>
+internal static class StoredServices
+{
+    public const string Root = "orleans/";
+
+    /// <summary>Lists the IDs of the services and clusters that have keys.</summary>
+    /// <param name="firstKeyIn">Returns the first key of a range, or null if it has none.</param>
+    public static async IAsyncEnumerable<string> Ids(Func<KeyRange, Task<string?>> firstKeyIn)
+    {
+        for (var rest = KeyRange.Prefix(Root); await firstKeyIn(rest) is { } key;)
+        {
+            var folder = key[Root.Length..].Split('/')[0];
+            yield return Uri.UnescapeDataString(folder);
+            rest = KeyRange.Between(KeyRange.Prefix($"{Root}{folder}/").End, rest.End);
+        }
+    }
+}
