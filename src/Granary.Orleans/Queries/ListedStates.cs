@@ -5,17 +5,15 @@ using Granary.Orleans.Storage;
 namespace Granary.Orleans.Queries;
 
 /// <summary>Reads the keys of the states themselves.</summary>
-internal sealed class ListedStates<TState>(IGranaryClient client, StoredStates states, StateVersions versions, string keyPrefix)
-    : IStateSource<TState>
+internal sealed class ListedStates<TState>(
+    IGranaryClient client, StoredStates states, StateVersions versions, string storage, string keyPrefix) : IStateSource<TState>
 {
+    private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+
     public async IAsyncEnumerable<SourceItem<TState>> Read(
         KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)
     {
-        if (await states.MoveObstacle(token) is { } move)
-        {
-            throw new IndexNotReadyException($"The list would be incomplete, because {move}");
-        }
-
+        await RequireAllStates(token);
         var page = await client.RangeAsync(range, read.Options, token);
         var listed = page.KeyValues.Select(listed => (listed.Key, Address: AddressOf(listed.Key))).ToList();
         List<Bytes> wanted = read.WithStates ? [.. listed.Where(static one => one.Address is not null).Select(static one => one.Key)] : [];
@@ -26,6 +24,27 @@ internal sealed class ListedStates<TState>(IGranaryClient client, StoredStates s
             var state = hasState ? address!.Describing(() => address.Storage.Deserialize<TState>(stored.Current!)) : default;
             var found = address is null ? null : new FoundState<TState>(address.Grain, address.StateName, state);
             yield return new SourceItem<TState>(key, found, page.HasMore || i < listed.Count - 1);
+        }
+    }
+
+    // A state in chunks has a second key in the range, so the store's count is right only for a storage without any.
+    public async Task<long?> Count(KeyRange range, CancellationToken cancellationToken)
+    {
+        await RequireAllStates(cancellationToken);
+        var prefix = range.Key.ToString();
+        var shorter = $"{prefix[..prefix.LastIndexOf('/')]}{StoredStates.Suffix}";
+        var read = await client.Txn()
+            .Then(Op.Range(range, CountOnly), Op.Range(states.ChunksOf(storage), CountOnly), Op.Range(shorter, CountOnly))
+            .CommitAsync(cancellationToken);
+        var (keys, chunks, shorterStates) = (read.Results[0].Range!.Count, read.Results[1].Range!.Count, read.Results[2].Range!.Count);
+        return chunks > 0 ? null : keys - (shorter.StartsWith(prefix, StringComparison.Ordinal) ? shorterStates : 0);
+    }
+
+    private async ValueTask RequireAllStates(CancellationToken cancellationToken)
+    {
+        if (await states.MoveObstacle(cancellationToken) is { } move)
+        {
+            throw new IndexNotReadyException($"The list would be incomplete, because {move}");
         }
     }
 

@@ -15,7 +15,7 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
 {
     private const int MaxPageSize = 10_000;
 
-    // A caller that stops early reads few keys. In descending order, the store scans the whole range for each read.
+    // A caller that stops early reads few keys.
     private const int FirstKeysPerRead = 100;
     private const int MaxKeysPerRead = 5000;
 

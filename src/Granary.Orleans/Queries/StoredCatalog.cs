@@ -34,7 +34,7 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
             throw new ArgumentException($"The state of {grainClass.Name} is in the storage '{state.Storage}', which is not Granary's.");
         }
 
-        var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), keyPrefix);
+        var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), state.Storage, keyPrefix);
         return (source, KeyRange.Prefix(states.FolderOf(state.Storage, state.Name, type) + keyPrefix));
     }
 

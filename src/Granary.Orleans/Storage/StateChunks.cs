@@ -11,10 +11,15 @@ namespace Granary.Orleans.Storage;
 /// </remarks>
 internal sealed class StateChunks(IGranaryClient client, string prefix, int chunkBytes)
 {
+    private const string Folder = "pieces/";
+
     private static readonly TimeSpan WriterTimeToLive = TimeSpan.FromMinutes(1);
 
     // A state's name is escaped, so none has this character.
     private readonly string _markers = $"{prefix}!unfinished/";
+
+    /// <summary>Returns the chunks of all states of the provider that has a prefix.</summary>
+    public static KeyRange AllKeys(string prefix) => KeyRange.Prefix(prefix + Folder);
 
     public KeyRange KeysOf(Bytes reference) => KeyRange.Prefix(PrefixOf(Parse(reference).Id));
 
@@ -88,5 +93,5 @@ internal sealed class StateChunks(IGranaryClient client, string prefix, int chun
 
     private string KeyOf(string id, int chunk) => $"{PrefixOf(id)}{chunk:000}";
 
-    private string PrefixOf(string id) => $"{prefix}pieces/{id}/";
+    private string PrefixOf(string id) => $"{prefix}{Folder}{id}/";
 }

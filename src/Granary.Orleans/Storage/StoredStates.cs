@@ -12,7 +12,7 @@ namespace Granary.Orleans.Storage;
 internal sealed class StoredStates(
     IOptions<ClusterOptions> cluster, IOptionsMonitor<GranaryGrainStorageOptions> options, IServiceProvider services)
 {
-    private const string Suffix = "/state";
+    public const string Suffix = "/state";
 
     private readonly string _prefix = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId);
     private readonly ConcurrentDictionary<string, GranaryGrainStorage> _readers = new();
@@ -31,6 +31,8 @@ internal sealed class StoredStates(
         $"{_prefix}{Uri.EscapeDataString(storage)}/{Uri.EscapeDataString(stateName)}/{type}/";
 
     public string FolderOf(StateAddress address) => FolderOf(address.Storage.Name, address.StateName, address.Grain.Type);
+
+    public KeyRange ChunksOf(string storage) => StateChunks.AllKeys(ReaderOf(storage).Prefix);
 
     /// <summary>Returns null for a key under the service's storage prefix that is not that of a state.</summary>
     public StateAddress? Parse(Bytes key)

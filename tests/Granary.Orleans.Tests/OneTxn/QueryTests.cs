@@ -46,6 +46,19 @@ public abstract class QueryTests(BothServers servers, Product product) : IAsyncL
     }
 
     [Fact]
+    public async Task The_count_of_a_list_is_its_length_for_any_prefix()
+    {
+        string[] keys = ["a", "a/b", "a/state", "a/state/c", "ab", "state"];
+        await Task.WhenAll(keys.Select(key => _cluster.Save(key, new Account())));
+
+        foreach (var prefix in (string[])["", "a", "a/", "a/s", "a/b", "a/b/", "a/state", "a/state/", "a/states", "s", "z"])
+        {
+            var expected = keys.Count(key => key.StartsWith(prefix, StringComparison.Ordinal));
+            Assert.Equal((prefix, expected), (prefix, await States.List<Account>(typeof(UserGrain), prefix).CountAsync(Cancellation)));
+        }
+    }
+
+    [Fact]
     public async Task Queries_by_equality_prefix_and_range_follow_each_write()
     {
         await _cluster.Save("a", new Account { Email = "zoe/\0", Age = 9, Tags = ["x", "y", "x"] });
