@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json;
 using Granary.Benchmarks.Applications;
 using Granary.Benchmarks.Load;
+using Granary.Benchmarks.Providers;
 using Granary.Benchmarks.Stores;
 using Granary.Benchmarks.Streams;
 using Granary.Benchmarks.Training;
@@ -21,6 +22,7 @@ internal static class BenchCommand
         CreateLoad(),
         CreateFill(),
         CompareCommand.CreateCompare(),
+        CompareCommand.CreateRelease(),
         CompareCommand.CreateRestart(),
         CompareCommand.CreateScale(),
         CompareCommand.CreateWatch(),
@@ -47,12 +49,13 @@ internal static class BenchCommand
         CompareCommand.CreateBudget(),
         CompareCommand.CreateClient(),
         CompareCommand.CreateInProcess(),
-        CompareCommand.CreateOrleans(),
-        CompareCommand.CreateQueues(),
         CompareCommand.CreateRequests(),
-        CompareCommand.CreateMessages(),
-        CompareCommand.CreateIndexes(),
-        CompareCommand.CreateMove(),
+        ProviderCommands.CreateOrleans(),
+        ProviderCommands.CreateMarten(),
+        ProviderCommands.CreateQueues(),
+        ProviderCommands.CreateMessages(),
+        ProviderCommands.CreateIndexes(),
+        ProviderCommands.CreateMove(),
         ApplicationCommands.CreateGrains(),
         ApplicationCommands.CreateRecovery(),
         StoresCommand.Create(),

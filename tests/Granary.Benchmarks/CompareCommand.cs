@@ -2,7 +2,6 @@ using System.CommandLine;
 using Granary.Benchmarks.Adversity;
 using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Profiles;
-using Granary.Benchmarks.Providers;
 using Granary.Benchmarks.Requests;
 using Granary.TestSupport;
 
@@ -321,40 +320,14 @@ internal static class CompareCommand
             new InProcessComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
     }
 
-    public static Command CreateOrleans()
+    public static Command CreateRelease()
     {
-        var rounds = RoundsOption();
-        return MeasuringCommand.Create("orleans", "Compare Granary.Orleans with Orleans' providers for Redis and ADO.NET (PostgreSQL), all with durable writes.", [rounds], (parsed, quick, report, cancellationToken) =>
-            new OrleansComparison(ShortRounds(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
-    }
-
-    public static Command CreateIndexes()
-    {
-        var rounds = RoundsOption();
+        var rounds = new Option<int>("--rounds") { Description = "The number of rounds.", DefaultValueFactory = _ => 1 };
         return MeasuringCommand.Create(
-            "indexes",
-            "Compare indexes and the outbox with plain reads and writes, with a million states.",
+            "release",
+            "Compare this build with the last release on the headline workloads. It takes about ten minutes.",
             [rounds],
-            (parsed, quick, report, token) =>
-                new IndexComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 100_000 : 1_000_000, report).Run(token));
-    }
-
-    public static Command CreateMove() => MeasuringCommand.Create(
-        "move",
-        "Measure each step of a move of 200,000 grains from Redis into an embedded store, and back.",
-        [],
-        static (_, quick, report, token) => new MoveBenchmark(quick ? 20_000 : 200_000, report).Run(token));
-
-    public static Command CreateQueues()
-    {
-        var rounds = RoundsOption();
-        var script = new Option<FileInfo>("--sql") { Description = "PostgreSQL-Streaming.sql from Orleans' source.", Required = true };
-        return MeasuringCommand.Create(
-            "queues",
-            "Compare queue streams with Orleans' ADO.NET stream provider on PostgreSQL.",
-            [rounds, script.AcceptExistingOnly()],
-            (parsed, quick, report, token) =>
-                new QueueComparison(ShortRounds(quick, parsed.GetValue(rounds)), parsed.GetRequiredValue(script), report).Run(token));
+            (parsed, _, report, token) => new ReleaseComparison(parsed.GetValue(rounds), report).Run(token));
     }
 
     public static Command CreateRequests()
@@ -366,17 +339,6 @@ internal static class CompareCommand
             [rounds],
             (parsed, quick, report, token) =>
                 new RequestComparison(quick ? 100_000 : 1_000_000, parsed.GetValue(rounds) ?? 3, report).Run(token));
-    }
-
-    public static Command CreateMessages()
-    {
-        var rounds = RoundsOption();
-        return MeasuringCommand.Create(
-            "messages",
-            "Measure exactly-once handlers, due times beside a million pending items, and many streams.",
-            [rounds],
-            (parsed, quick, report, token) =>
-                new MessageComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 200_000 : 1_000_000, report).Run(token));
     }
 
     public static Command CreateLateness()
@@ -406,7 +368,7 @@ internal static class CompareCommand
     private static Option<int> MembersOption() =>
         new Option<int>("--members") { Description = "The number of members.", DefaultValueFactory = _ => 1 }.AcceptOnlyFromAmong("1", "3");
 
-    private static Option<int?> RoundsOption() =>
+    public static Option<int?> RoundsOption() =>
         new("--rounds") { Description = "The number of rounds; results are their medians. [default: 5, or 1 with --quick]" };
 
     private static CompareOptions Options(bool quick, int? rounds) => new()
@@ -421,7 +383,7 @@ internal static class CompareCommand
     };
 
     // For comparisons whose processes run through all rounds, so that the first round warms them up.
-    private static CompareOptions ShortRounds(bool quick, int? rounds) =>
+    public static CompareOptions ShortRounds(bool quick, int? rounds) =>
         Options(quick, rounds) with { Warmup = TimeSpan.FromSeconds(1), Duration = TimeSpan.FromSeconds(2) };
 
     private static Option<ClusterEngine> EngineOption() => new("--engine") { Description = "Granary's engine.", DefaultValueFactory = _ => ClusterEngine.Raft };

@@ -1,0 +1,69 @@
+using System.CommandLine;
+using Granary.Benchmarks.Documents;
+using static Granary.Benchmarks.CompareCommand;
+
+namespace Granary.Benchmarks.Providers;
+
+/// <summary>The commands that measure Granary.Orleans.</summary>
+internal static class ProviderCommands
+{
+    public static Command CreateOrleans()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "orleans",
+            "Compare Granary.Orleans with Orleans' providers for Redis and ADO.NET (PostgreSQL), all with durable writes.",
+            [rounds],
+            (parsed, quick, report, token) => new OrleansComparison(ShortRounds(quick, parsed.GetValue(rounds)), report).Run(token));
+    }
+
+    public static Command CreateIndexes()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "indexes",
+            "Compare indexes and the outbox with plain reads and writes, with a million states.",
+            [rounds],
+            (parsed, quick, report, token) =>
+                new IndexComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 100_000 : 1_000_000, report).Run(token));
+    }
+
+    public static Command CreateMove() => MeasuringCommand.Create(
+        "move",
+        "Measure each step of a move of 200,000 grains from Redis into an embedded store, and back.",
+        [],
+        static (_, quick, report, token) => new MoveBenchmark(quick ? 20_000 : 200_000, report).Run(token));
+
+    public static Command CreateQueues()
+    {
+        var rounds = RoundsOption();
+        var script = new Option<FileInfo>("--sql") { Description = "PostgreSQL-Streaming.sql from Orleans' source.", Required = true };
+        return MeasuringCommand.Create(
+            "queues",
+            "Compare queue streams with Orleans' ADO.NET stream provider on PostgreSQL.",
+            [rounds, script.AcceptExistingOnly()],
+            (parsed, quick, report, token) =>
+                new QueueComparison(ShortRounds(quick, parsed.GetValue(rounds)), parsed.GetRequiredValue(script), report).Run(token));
+    }
+
+    public static Command CreateMessages()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "messages",
+            "Measure exactly-once handlers, due times beside a million pending items, and many streams.",
+            [rounds],
+            (parsed, quick, report, token) =>
+                new MessageComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 200_000 : 1_000_000, report).Run(token));
+    }
+
+    public static Command CreateMarten()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "marten",
+            "Compare indexes, the outbox, handlers and due times with Marten and Wolverine on PostgreSQL.",
+            [rounds],
+            (parsed, quick, report, token) => new DocumentComparison(ShortRounds(quick, parsed.GetValue(rounds)), report).Run(token));
+    }
+}
