@@ -66,7 +66,7 @@ internal sealed partial class ForeignSilos(
     private async Task<bool> RetireAll(CancellationToken cancellationToken)
     {
         var read = await client.RangeAsync(_keys.All, cancellationToken: cancellationToken);
-        var own = SiloOrigin.Now(read.ClusterId);
+        var own = SiloOrigin.Now(read.ClusterId) with { Application = SiloApplication.Of(cluster.Value.ServiceId, services) };
         await faults.Observe(client.PutAsync(_keys.Origin(local.SiloAddress), own.Encode(), cancellationToken: cancellationToken));
 
         var listed = new ListedSilos(_keys, read.KeyValues);

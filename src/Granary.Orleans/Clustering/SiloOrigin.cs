@@ -12,6 +12,9 @@ internal sealed record SiloOrigin(string Store, DateTime StartTime)
     /// <summary>Whether the silo responds to a <see cref="SiloChallenges">challenge</see>. Those of earlier releases do not.</summary>
     public bool TakesChallenges { get; init; }
 
+    /// <summary>Null for a silo of an earlier release.</summary>
+    public SiloApplication? Application { get; init; }
+
     public static SiloOrigin Now(ulong store) =>
         new(store.ToString("x", CultureInfo.InvariantCulture), DateTime.UtcNow) { TakesChallenges = true };
 

@@ -3,6 +3,7 @@ using Granary.Client;
 using Granary.Grains.Serialization;
 using Granary.Orleans;
 using Granary.Orleans.Clustering;
+using Granary.Orleans.Corrections;
 using Granary.Orleans.Directories;
 using Granary.Orleans.Leases;
 using Granary.Orleans.Moving;
@@ -90,6 +91,7 @@ public static class GranaryHostingExtensions
             services.GetRequiredService<StoreFaultLog>(),
             services.GetServices<IStateExtension>()));
         GrainStates.AddTo(builder.Services);
+        builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, StateChecks>());
         PlainStart.AddTo(builder.Services);
         return builder;
     }

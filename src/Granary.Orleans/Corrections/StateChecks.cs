@@ -1,0 +1,106 @@
+using System.Reflection;
+using Granary.Client;
+using Granary.Orleans.Indexes;
+using Granary.Orleans.Storage;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Corrections;
+
+/// <summary>Responds to the console's requests whether a value is readable as a grain's state.</summary>
+/// <remarks>It changes no state. The console writes that itself, so its user's permissions apply.</remarks>
+internal sealed partial class StateChecks(
+    IGranaryClient client, IOptions<ClusterOptions> cluster, StoredStates states, DeclaredStates declared, IEnumerable<StateIndex> indexes,
+    ILogger<StateChecks> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(3);
+
+    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/checks/";
+    private readonly CancellationTokenSource _ending = new();
+    private Task _responding = Task.CompletedTask;
+
+    private string Requests => $"{_prefix}requests/";
+
+    public void Participate(ISiloLifecycle observer) => observer.Subscribe(nameof(StateChecks), ServiceLifecycleStage.Active, Start, Stop);
+
+    public void Dispose() => _ending.Dispose();
+
+    [LoggerMessage(1, LogLevel.Debug, "Cannot respond to the checks below {Prefix}; retrying: {Reason}")]
+    private static partial void LogFailed(ILogger logger, string prefix, string reason);
+
+    private Task Start(CancellationToken cancellationToken)
+    {
+        var ending = _ending.Token;
+        _responding = Task.Run(() => RespondUntil(ending), CancellationToken.None);
+        return Task.CompletedTask;
+    }
+
+    private async Task Stop(CancellationToken cancellationToken)
+    {
+        await _ending.CancelAsync();
+        await _responding.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task RespondUntil(CancellationToken ending)
+    {
+        while (!ending.IsCancellationRequested)
+        {
+            try
+            {
+                await foreach (var requests in client.FollowAsync(KeyRange.Prefix(Requests), ending))
+                {
+                    await Task.WhenAll(requests.Pairs.Values.Select(request => Respond(request, ending)));
+                }
+            }
+            catch (Exception exception)
+            {
+                LogFailed(logger, _prefix, exception.Message);
+                await Task.Delay(RetryInterval, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    // A silo that does not know the state's type leaves the request to the others. The first response counts.
+    private async Task Respond(KeyValue request, CancellationToken cancellationToken)
+    {
+        if (request.Key.ToString()[Requests.Length..].Split('/', 2) is not [var id, var path]
+            || states.Parse(GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + path) is not { } address
+            || Array.Find(declared.Of(address.Grain), one => one.Storage == address.Storage.Name && one.Name == address.StateName)
+                is not { } state)
+        {
+            return;
+        }
+
+        var response = $"{_prefix}responses/{id}";
+        await client.Txn().If(When.Exists(request.Key), When.IsMissing(response))
+            .Then(Op.Put(response, ObjectionTo(request, address.Storage, state.Type), new PutOptions { LeaseId = request.LeaseId }))
+            .CommitAsync(cancellationToken);
+    }
+
+    // Empty if there is none.
+    private string ObjectionTo(KeyValue request, GranaryGrainStorage storage, Type type)
+    {
+        try
+        {
+            var deserialize = typeof(GranaryGrainStorage).GetMethod(nameof(GranaryGrainStorage.Deserialize))!.MakeGenericMethod(type);
+            if (deserialize.Invoke(storage, BindingFlags.DoNotWrapExceptions, binder: null, [request], culture: null) is not { } state)
+            {
+                return "The grain would get null as its state. Clear the state instead.";
+            }
+
+            foreach (var index in indexes.Where(index => index.MayCover(type)))
+            {
+                _ = index.ValuesOf(state);
+            }
+
+            return "";
+        }
+        catch (Exception exception) when (exception is not OutOfMemoryException)
+        {
+            return $"The application cannot use this value as {type.Name}: {exception.Message} Correct the value.";
+        }
+    }
+}
