@@ -28,7 +28,7 @@ public sealed class ApplicationTests(Browser browser) : ConsoleTest(browser)
         await Expect(Rows(page, "Queues")).ToHaveTextAsync([new Regex(@"^queue \dgranary-queues2\d+ B\d+ s ago$")]);
 
         await Rows(page, "Queues").GetByRole(AriaRole.Link).ClickAsync();
-        await Expect(Rows(page, "Entries").Filter(new() { HasText = "orders/bobOrder (“tea”)" })).ToHaveCountAsync(2);
+        await Expect(Rows(page, "Entries").Filter(new() { HasText = "orders/bobOrder (“tea”, " })).ToHaveCountAsync(2);
 
         await Link(page, "Overview").ClickAsync();
         await Link(page, "cart").ClickAsync();
@@ -43,7 +43,7 @@ public sealed class ApplicationTests(Browser browser) : ConsoleTest(browser)
         await using var shop = await Shop.Start(Server, ShortRetries);
         var page = await OpenWithLetters(shop, "ann", "bob");
         var letters = Rows(page, "Dead letters of granary-queues");
-        await Expect(letters.First).ToHaveTextAsync(new Regex(@"(?s)^orders/annOrder \(“tea”\).*Exception.*\D\d+ s ago"));
+        await Expect(letters.First).ToHaveTextAsync(new Regex(@"(?s)^orders/annOrder \(“tea”, \w{8}…\).*Exception.*\D\d+ s ago"));
         await Client.DeleteAsync(KeyRange.Prefix($"{Shop.States}shipping/"), cancellationToken: Cancellation);
 
         await Confirm(page, letters.Filter(new() { HasText = "orders/bob" }), "Delete");

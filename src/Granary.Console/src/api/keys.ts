@@ -92,11 +92,12 @@ export const counts = async (of: Range[], revision: Int64 | null, signal?: Abort
 /** What came of a write that holds only if nobody else has written in between. */
 export type Outcome = { isDone: true; revision: Int64 } | { isDone: false; theirs: KeyValue | null };
 
-const guarded = async (key: Bytes, modRevision: Int64, operation: object): Promise<Outcome> => {
+/** Runs operations in one txn if a key is still of that revision. */
+export const guarded = async (key: Bytes, modRevision: Int64, ...operations: object[]): Promise<Outcome> => {
   const base64 = toBase64(key);
   const response = await call<TxnResponse>('/v3/kv/txn', {
     compare: [{ key: base64, target: 'MOD', result: 'EQUAL', mod_revision: modRevision }],
-    success: [operation],
+    success: operations,
     failure: [{ request_range: { key: base64 } }],
   });
   if (response.succeeded) {

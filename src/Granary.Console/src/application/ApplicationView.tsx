@@ -10,12 +10,16 @@ import { go, link } from '../ui/route';
 import { DeadLetters } from './DeadLetters';
 import { Grains } from './Grains';
 import { GrainTypes } from './GrainTypes';
+import { Indexes } from './Indexes';
+import { IndexSearch } from './IndexSearch';
+import { MoveProgress } from './MoveProgress';
 import { nameOf, root } from './names';
 import { QueueEntries, Queues } from './Queues';
 import { foldersOf, maxFolders, type Source } from './reading';
 import { Reminders } from './Reminders';
 import { Scheduled } from './Scheduled';
 import { Silos } from './Silos';
+import { Subscribers } from './Subscribers';
 
 interface Applications {
   readable: Span[];
@@ -29,10 +33,11 @@ interface Applications {
 export function ApplicationView({ params }: { params: URLSearchParams }) {
   const [refreshes, setRefreshes] = useState(0);
   const { value, error } = useLoad(discover, [], { again: refreshes });
-  const [states, queue, key, wanted] = ['states', 'queue', 'key', 'service'].map((name) => parse(params.get(name) ?? ''));
-  const named = states || queue || wanted || '';
+  const [states, queue, index, key, wanted] = ['states', 'queue', 'index', 'key', 'service'].map((name) => parse(params.get(name) ?? ''));
+  const detail = states || queue || index;
+  const named = detail || wanted || '';
   const service = value?.services.find((folder) => named.startsWith(folder)) ?? value?.services[0] ?? root;
-  const source = value && { service, readable: value.readable, refreshes };
+  const source = value && { service, clusters: value.clusters, readable: value.readable, refreshes };
   const refresh = (): void => setRefreshes((count) => count + 1);
   return (
     <div class="page">
@@ -46,13 +51,14 @@ export function ApplicationView({ params }: { params: URLSearchParams }) {
             ))}
           </select>
         )}
-        {(states || queue) && <a href={link('application', { service: show(service) })}>Overview</a>}
+        {detail && <a href={link('application', { service: show(service) })}>Overview</a>}
       </PageHead>
       <Failure error={error} />
       {value && !value.isComplete && <p class="notice">Only the first {maxFolders} folders below {root} are read.</p>}
       {source && states && <Grains key={states} source={source} folder={states} selected={key || null} />}
       {source && !states && queue && <QueueEntries key={queue} source={source} folder={queue} />}
-      {source && !states && !queue && <Overview key={service} source={source} applications={value} onChanged={refresh} />}
+      {source && !states && !queue && index && <IndexSearch key={index} source={source} folder={index} />}
+      {source && !detail && <Overview key={service} source={source} applications={value} onChanged={refresh} />}
     </div>
   );
 }
@@ -68,11 +74,14 @@ function Overview({ source, applications, onChanged }: { source: Source; applica
   }
   return (
     <>
-      <Silos source={source} clusters={clusters} />
+      <Silos source={source} />
+      <MoveProgress source={source} />
       <div class="halves">
         <GrainTypes source={source} />
         <Reminders source={source} />
       </div>
+      <Indexes source={source} />
+      <Subscribers source={source} />
       <Failure error={error} />
       {value && <Queues source={source} providers={value} />}
       <Scheduled source={source} />
@@ -90,7 +99,7 @@ async function discover(signal: AbortSignal): Promise<Applications> {
   const having = (...names: string[]): Bytes[] => folders.filter((folder) => names.some((name) => parts.includes(`${folder}${name}/`)));
   return {
     readable,
-    services: having('storage', 'reminders', 'queues'),
+    services: having('storage', 'reminders', 'queues', 'indexes', 'move'),
     clusters: having('membership'),
     isComplete: folders.length < maxFolders,
   };

@@ -3,37 +3,59 @@ import type { Bytes } from '../api/bytes';
 import { settings } from '../api/client';
 import { deleteIfUnchanged } from '../api/keys';
 import { announce } from '../ui/Announcer';
-import { Confirm } from '../ui/Dialog';
+import { Confirm, Failure } from '../ui/Dialog';
+import { plural } from '../ui/format';
+import { useLoad } from '../ui/load';
 import { useStore } from '../ui/store';
 import { Figures } from '../usage/Figures';
-import { entriesOf, type Entry } from './entries';
+import { entriesOf, letterFilter, type Entry } from './entries';
 import { EntryCells } from './EntryCells';
 import { nameOf } from './names';
 import { Pages } from './Pages';
-import type { Source } from './reading';
-import { redeliver } from './redelivery';
+import { countOf, type Source } from './reading';
+import { RedeliverDialog } from './RedeliverDialog';
+import { Redelivery } from './redelivery';
+import { Search } from './Search';
 import { Time } from './Time';
 
 const pageSize = 10;
+const changedMeanwhile = 'Another client has redelivered, changed or deleted this letter. Refresh the list.';
 
 type Action = 'Deliver again' | 'Delete';
 
 /** The dead letters of one stream provider, in the order of their publication. */
 export function DeadLetters({ source, provider, onChanged }: { source: Source; provider: Bytes; onChanged: () => void }) {
   const [asked, setAsked] = useState<{ action: Action; letter: Entry } | null>(null);
+  const [isAskedForAll, setAskedForAll] = useState(false);
+  const [search, setSearch] = useState('');
+  const prefix = `${provider}dead/`;
+  const { value: total, error } = useLoad((signal) => countOf(prefix, source.readable, signal), [], { again: source.refreshes });
+  const empty = search === '' ? 'There are no dead letters.' : 'No dead letter matches.';
+  const filter = letterFilter(search);
   const { readOnly } = useStore(settings);
   const label = `Dead letters of ${nameOf(provider)}`;
   const run = async (action: Action, letter: Entry): Promise<void> => {
-    await (action === 'Delete' ? remove(letter) : redeliver(provider, letter));
+    await (action === 'Delete' ? remove(letter) : redeliver(source, provider, letter));
     announce(action === 'Delete' ? 'Dead letter deleted' : 'Dead letter returned to its queue');
     onChanged();
   };
   return (
     <section aria-label={label}>
-      <h3>
-        Dead letters of <bdi>{nameOf(provider)}</bdi>
-      </h3>
-      <Pages source={source} prefix={`${provider}dead/`} size={pageSize} load={entriesOf} empty="There are no dead letters.">
+      <div class="bar">
+        <h3>
+          Dead letters of <bdi>{nameOf(provider)}</bdi>
+        </h3>
+        {Boolean(total) && <span class="quiet">{plural(total ?? 0, 'letter')} in total</span>}
+        <span class="spread" />
+        <Search label={`Search ${label}`} placeholder="Stream, content or exception" value={search} onInput={setSearch} />
+        {!readOnly && Boolean(total) && (
+          <button type="button" class="small" onClick={() => setAskedForAll(true)}>
+            {search === '' ? 'Deliver all again' : 'Deliver matches again'}
+          </button>
+        )}
+      </div>
+      <Failure error={error} />
+      <Pages key={search} source={source} prefix={prefix} size={pageSize} matchesValue={filter} load={entriesOf} empty={empty}>
         {(letters) => (
           <Figures label={label} texts={['Stream', 'Items', 'Exception']} figures={['Failed']} hasActions={!readOnly}>
             {letters.map((letter) => (
@@ -42,6 +64,9 @@ export function DeadLetters({ source, provider, onChanged }: { source: Source; p
           </Figures>
         )}
       </Pages>
+      {isAskedForAll && (
+        <RedeliverDialog source={source} provider={provider} search={search} onChanged={onChanged} onClose={() => setAskedForAll(false)} />
+      )}
       {asked && (
         <Confirm
           title={asked.action === 'Delete' ? 'Delete this dead letter?' : 'Deliver this dead letter again?'}
@@ -90,9 +115,22 @@ const Row = ({ letter, onAsk }: { letter: Entry; onAsk: ((action: Action) => voi
   </tr>
 );
 
+async function redeliver(source: Source, provider: Bytes, letter: Entry): Promise<void> {
+  const redelivery = await Redelivery.start(source, provider, new AbortController().signal);
+  const outcome = await redelivery.move(letter);
+  if (outcome !== 'moved') {
+    const reasons = {
+      full: `The letter's queue is full. ${redelivery.remedy}`,
+      changed: changedMeanwhile,
+      invalid: 'The value is not a dead letter, so it can only be deleted.',
+    };
+    throw new Error(reasons[outcome]);
+  }
+}
+
 async function remove({ stored }: Entry): Promise<void> {
   const outcome = await deleteIfUnchanged(stored.key, stored.modRevision);
   if (!outcome.isDone) {
-    throw new Error('Another client has redelivered, changed or deleted this letter. Refresh the list.');
+    throw new Error(changedMeanwhile);
   }
 }

@@ -1,7 +1,11 @@
+import { useState } from 'preact/hooks';
 import { show } from '../api/bytes';
 import { number } from '../ui/format';
 import { link } from '../ui/route';
+import { contentOf, summaryOf } from './content';
 import type { Entry } from './entries';
+
+const maxSummaries = 5;
 
 /** The stream and the items of an entry or a dead letter. */
 export const EntryCells = ({ entry }: { entry: Entry }) => (
@@ -11,9 +15,24 @@ export const EntryCells = ({ entry }: { entry: Entry }) => (
         {entry.stream?.name ?? 'Not an entry'}
       </a>
     </th>
-    <td class="wrapping">
-      <bdi>{entry.items.join(', ')}</bdi>
-      {entry.itemCount > entry.items.length && <span class="quiet"> and {number(entry.itemCount - entry.items.length)} more</span>}
-    </td>
+    <td class="wrapping">{entry.items.length > 0 && <Items entry={entry} />}</td>
   </>
 );
+
+function Items({ entry: { items, itemCount } }: { entry: Entry }) {
+  const [isOpen, setOpen] = useState(false);
+  const summaries = items.slice(0, maxSummaries).map(summaryOf);
+  return (
+    <details class="items" onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>
+        <bdi>{summaries.join(', ')}</bdi>
+        {itemCount > summaries.length && <span class="quiet"> and {number(itemCount - summaries.length)} more</span>}
+      </summary>
+      {isOpen && (
+        <pre class="value" dir="ltr">
+          {items.map((item) => contentOf(item)).join('\n')}
+        </pre>
+      )}
+    </details>
+  );
+}

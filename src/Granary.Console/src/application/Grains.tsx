@@ -1,12 +1,11 @@
 import { useState } from 'preact/hooks';
 import { parse, show, type Bytes } from '../api/bytes';
-import { covers, spanOf } from '../api/spans';
 import { useLoad } from '../ui/load';
 import { link } from '../ui/route';
 import { GrainState } from './GrainState';
 import { spellingsOf } from './names';
 import { Pages } from './Pages';
-import { valuesOf, type Source } from './reading';
+import { mayRead, valuesOf, type Source } from './reading';
 import { stateSuffix } from './states';
 
 const pageSize = 15;
@@ -59,7 +58,7 @@ export function Grains({ source, folder, selected }: { source: Source; folder: B
       {selected === null ? (
         <p class="empty">Select a grain to see its state.</p>
       ) : (
-        <GrainState key={selected} name={selected} title={`${type}/${grainKeyOf(selected)}`} refreshes={source.refreshes} />
+        <GrainState key={selected} name={selected} title={`${type}/${grainKeyOf(selected)}`} source={source} />
       )}
     </div>
   );
@@ -69,6 +68,6 @@ async function otherSpellings({ readable }: Source, folder: Bytes, search: Bytes
   const keys = spellingsOf(search)
     .filter((spelling) => spelling !== search)
     .map((spelling) => folder + spelling + stateSuffix)
-    .filter((key) => readable.some((span) => covers(span, spanOf(key, ''))));
+    .filter((key) => mayRead(readable, key));
   return (await valuesOf(keys, signal)).map(({ key }) => key);
 }

@@ -6,7 +6,7 @@ import { plural } from '../ui/format';
 import { useLoad } from '../ui/load';
 import { listKeys, type Listing, type Source } from './reading';
 
-interface PagesProps<T> extends Pick<Listing, 'prefix' | 'size'> {
+interface PagesProps<T> extends Pick<Listing, 'prefix' | 'size' | 'matchesValue'> {
   source: Source;
   matches?: Listing['matches'];
   load: (keys: Bytes[], signal: AbortSignal) => Promise<T[]>;
@@ -16,13 +16,13 @@ interface PagesProps<T> extends Pick<Listing, 'prefix' | 'size'> {
 }
 
 /** The keys with a prefix, one page at a time. Give it a new key when its prefix or its filter changes. */
-export function Pages<T>({ source, prefix, size, matches = () => true, load, empty, children }: PagesProps<T>) {
+export function Pages<T>({ source, prefix, size, matches = () => true, matchesValue, load, empty, children }: PagesProps<T>) {
   const [starts, setStarts] = useState<Bytes[]>([]);
   const [hasTurned, setTurned] = useState(false);
   const [examined, setExamined] = useState(0);
   const from = starts.at(-1) ?? null;
   const loadPage = async (signal: AbortSignal) => {
-    const page = await listKeys({ prefix, from, size, matches, onProgress: setExamined }, source.readable, signal);
+    const page = await listKeys({ prefix, from, size, matches, matchesValue, onProgress: setExamined }, source.readable, signal);
     return { ...page, rows: await load(page.keys, signal) };
   };
   const { value, error } = useLoad(loadPage, [from], { again: source.refreshes });

@@ -3,9 +3,11 @@ import { parse, show, type Bytes } from '../api/bytes';
 import type { KeyValue } from '../api/keys';
 import { useSeconds } from '../ui/load';
 import { Figure, Figures } from '../usage/Figures';
+import { grainHashOf } from './hashes';
 import { unescaped } from './names';
 import { Pages } from './Pages';
 import { membersOf, timeOf, valuesOf, type Source } from './reading';
+import { Search } from './Search';
 import { longDuration, Time } from './Time';
 
 const pageSize = 10;
@@ -13,9 +15,7 @@ const pageSize = 10;
 /** The reminders, in the order of their grains' hashes. A key ends with HASH/GRAIN/NAME. */
 export function Reminders({ source }: { source: Source }) {
   const [search, setSearch] = useState('');
-  const prefix = `${source.service}reminders/`;
   const wanted = parse(search);
-  const namesIn = (key: Bytes): Bytes[] => key.slice(prefix.length).split('/').slice(1).map(unescaped);
   const matches = (key: Bytes): boolean => namesIn(key).length === 2 && namesIn(key).some((name) => name.includes(wanted));
   const empty = search === '' ? 'There are no reminders.' : 'No reminder matches.';
   return (
@@ -23,28 +23,32 @@ export function Reminders({ source }: { source: Source }) {
       <div class="bar">
         <h3 id="reminders">Reminders</h3>
         <span class="spread" />
-        <input
-          type="search"
-          class="filter"
-          dir="auto"
-          aria-label="Find reminders by grain or name"
-          placeholder="Grain or name"
-          value={search}
-          onInput={(event) => setSearch(event.currentTarget.value)}
-        />
+        <Search label="Find reminders by grain or name" placeholder="Grain or name" value={search} onInput={setSearch} />
       </div>
-      <Pages key={search} source={source} prefix={prefix} size={pageSize} matches={matches} load={valuesOf} empty={empty}>
-        {(reminders) => (
-          <Figures label="Reminders" texts={['Grain', 'Name']} figures={['Period', 'Next tick']}>
-            {reminders.map((reminder) => (
-              <Row key={reminder.key} names={namesIn(reminder.key)} reminder={reminder} />
-            ))}
-          </Figures>
-        )}
-      </Pages>
+      <List key={search} source={source} prefix={`${source.service}reminders/`} matches={matches} empty={empty} />
     </section>
   );
 }
+
+/** The reminders of one grain, which is written as TYPE/KEY. */
+export function GrainReminders({ source, grain }: { source: Source; grain: Bytes }) {
+  const prefix = `${source.service}reminders/${grainHashOf(grain)}/`;
+  return <List source={source} prefix={prefix} matches={(key) => namesIn(key)[0] === grain} empty="The grain has no reminders." />;
+}
+
+const namesIn = (key: Bytes): Bytes[] => key.split('/').slice(4).map(unescaped);
+
+const List = ({ source, prefix, matches, empty }: { source: Source; prefix: Bytes; matches: (key: Bytes) => boolean; empty: string }) => (
+  <Pages source={source} prefix={prefix} size={pageSize} matches={matches} load={valuesOf} empty={empty}>
+    {(reminders) => (
+      <Figures label="Reminders" texts={['Grain', 'Name']} figures={['Period', 'Next tick']}>
+        {reminders.map((reminder) => (
+          <Row key={reminder.key} names={namesIn(reminder.key)} reminder={reminder} />
+        ))}
+      </Figures>
+    )}
+  </Pages>
+);
 
 function Row({ names: [grain = '', name = ''], reminder }: { names: Bytes[]; reminder: KeyValue }) {
   useSeconds();

@@ -1,5 +1,4 @@
 import { show, type Bytes } from '../api/bytes';
-import { covers, spanOf } from '../api/spans';
 import { Failure } from '../ui/Dialog';
 import { useLoad } from '../ui/load';
 import { Figures } from '../usage/Figures';
@@ -7,7 +6,7 @@ import { entriesOf, type Entry } from './entries';
 import { EntryCells } from './EntryCells';
 import { nameOf, unescaped } from './names';
 import { Pages } from './Pages';
-import { foldersOf, timeOf, type Source } from './reading';
+import { foldersOf, mayRead, timeOf, type Source } from './reading';
 import { Time } from './Time';
 
 const pageSize = 10;
@@ -64,7 +63,7 @@ async function itemsOf({ service, readable }: Source, times: Bytes, keys: Bytes[
   const hints = keys
     .map((key) => /^d([^!]*)!(.*)$/s.exec(key.slice(times.length)) ?? [])
     .map(([, time, name = '']) => ({ at: timeOf(time), key: items + name }))
-    .filter(({ key }) => readable.some((span) => covers(span, spanOf(key, ''))));
+    .filter(({ key }) => mayRead(readable, key));
   const entries = await entriesOf(hints.map(({ key }) => key), signal);
   return hints.flatMap(({ at, key }) => entries.find(({ stored, dueAt }) => stored.key === key && dueAt === at) ?? []);
 }

@@ -1,13 +1,12 @@
 import type { ComponentChildren } from 'preact';
 import { show, type Bytes } from '../api/bytes';
-import { range, type KeyValue } from '../api/keys';
-import { common, isEmpty, prefixSpan, rangeOf, type Span } from '../api/spans';
+import type { Span } from '../api/spans';
 import { Failure } from '../ui/Dialog';
 import { number, plural } from '../ui/format';
 import { useLoad } from '../ui/load';
 import { Figures } from '../usage/Figures';
 import { nameOf } from './names';
-import { membersOf, timeOf, type Source } from './reading';
+import { membersOf, pairsOf, timeOf, type Source } from './reading';
 import { Time } from './Time';
 
 // Orleans' SiloStatus, by its number.
@@ -36,7 +35,8 @@ interface Suspicion {
 }
 
 /** The silos of all clusters, because the keys do not say which ServiceId a cluster has. */
-export function Silos({ source, clusters }: { source: Source; clusters: Bytes[] }) {
+export function Silos({ source }: { source: Source }) {
+  const { clusters } = source;
   const load = async (signal: AbortSignal) => Promise.all(clusters.map((cluster) => silosOf(cluster, source.readable, signal)));
   const { value, error } = useLoad(load, [clusters.join('\n')], { again: source.refreshes });
   const silos = value?.flat() ?? [];
@@ -119,7 +119,8 @@ const suspicionsOf = (json: unknown): Suspicion[] =>
 async function silosOf(cluster: Bytes, readable: Span[], signal: AbortSignal): Promise<Silo[]> {
   const rowPrefix = `${cluster}membership/silos/`;
   const alivePrefix = `${cluster}membership/alive/`;
-  const [rows, heartbeats] = await Promise.all([read(rowPrefix, readable, signal), read(alivePrefix, readable, signal)]);
+  const read = (prefix: Bytes) => pairsOf(prefix, readable, maxRows, signal);
+  const [rows, heartbeats] = await Promise.all([read(rowPrefix), read(alivePrefix)]);
   const aliveAt = new Map(heartbeats.map(({ key, value }) => [key.slice(alivePrefix.length), timeOf(value)]));
   return rows.map(({ key, value }) => {
     const address = key.slice(rowPrefix.length);
@@ -136,10 +137,4 @@ async function silosOf(cluster: Bytes, readable: Span[], signal: AbortSignal): P
       suspicions: suspicionsOf(row['Suspicions']),
     };
   });
-}
-
-async function read(prefix: Bytes, readable: Span[], signal: AbortSignal): Promise<KeyValue[]> {
-  const spans = readable.map((span) => common(span, prefixSpan(prefix))).filter((span) => !isEmpty(span));
-  const pages = await Promise.all(spans.map((span) => range(rangeOf(span), { limit: maxRows, signal })));
-  return pages.flatMap(({ pairs }) => pairs);
 }

@@ -1,17 +1,10 @@
 import { show, toText, type Bytes } from '../api/bytes';
 import type { KeyValue } from '../api/keys';
+import { contentOf } from './content';
 import { valuesOf } from './reading';
 import { decode, elementsOf, fieldOf, signed, type Field } from './wire';
 
-const maxItems = 5;
-const maxTexts = 6;
-const maxTextLength = 80;
 const ticksAt1970 = 621_355_968_000_000_000n;
-
-// The numbers of Orleans' well-known types.
-const int32 = 1;
-const text = 2;
-const int64 = 5;
 
 /** A queue's entry or a dead letter: the StoredEntry of Granary.Orleans. */
 export interface Entry {
@@ -19,8 +12,7 @@ export interface Entry {
   /** Null if the value is not an entry. */
   stream: { name: string; hash: number } | null;
   itemCount: number;
-  /** Describes the first items. */
-  items: string[];
+  items: Field[];
   failedAt: number;
   dueAt: number;
   error: string | null;
@@ -28,17 +20,27 @@ export interface Entry {
 
 export const entriesOf = async (keys: Bytes[], signal: AbortSignal): Promise<Entry[]> => (await valuesOf(keys, signal)).map(entryOf);
 
+/** Matches the letters that have a text in their stream, their items or their exception, in any case. An empty text needs no filter. */
+export function letterFilter(search: string): ((stored: KeyValue) => boolean) | undefined {
+  const wanted = search.toLowerCase();
+  const matches = (stored: KeyValue): boolean => {
+    const { stream, items, error } = entryOf(stored);
+    return [stream?.name, error, ...items.map((item) => contentOf(item))].some((text) => text?.toLowerCase().includes(wanted));
+  };
+  return search === '' ? undefined : matches;
+}
+
 function entryOf(stored: KeyValue): Entry {
   const entry = decode(stored.value);
   const messages = elementsOf(fieldOf(entry, 1));
-  const items = messages.slice(0, maxItems).flatMap((message) => elementsOf(decode(fieldOf(message, 1)?.bytes ?? '')));
+  const items = messages.flatMap((message) => elementsOf(decode(fieldOf(message, 1)?.bytes ?? '')));
   const counts = messages.flatMap((message) => fieldOf(message, 0) ?? []);
   const error = fieldOf(entry, 4);
   return {
     stored,
     stream: streamOf(fieldOf(entry, 0)),
     itemCount: counts.reduce((sum, count) => sum + Number(signed(count, 32)), 0),
-    items: items.slice(0, maxItems).map(describe),
+    items,
     failedAt: millisecondsOf(fieldOf(entry, 3)),
     dueAt: millisecondsOf(fieldOf(entry, 5)),
     error: error?.kind === 'bytes' ? (toText(error.bytes) ?? show(error.bytes)) : null,
@@ -66,23 +68,3 @@ function streamOf(id: Field | undefined): Entry['stream'] {
   const split = Number(length.number);
   return { name: show(`${full.bytes.slice(0, split)}/${full.bytes.slice(split)}`), hash: Number(BigInt.asUintN(32, signed(hash, 32))) };
 }
-
-// Without an item's class, the meaning of its numbers is unknown. Its type and its texts usually identify it.
-function describe(item: Field): string {
-  if (item.type === text && item.kind === 'bytes') {
-    return quoted(item.bytes);
-  }
-  if ((item.type === int32 || item.type === int64) && item.kind !== 'reference') {
-    return String(signed(item, item.type === int32 ? 32 : 64));
-  }
-  const type = typeof item.type === 'string' ? show(item.type.replace(/,[^\]]*$/, '').replace(/^\("(.*)"\)$/, '$1')) : 'value';
-  const texts = textsIn(item);
-  const shown = [...texts.slice(0, maxTexts).map(quoted), ...(texts.length > maxTexts ? ['…'] : [])];
-  return shown.length === 0 ? type : `${type} (${shown.join(', ')})`;
-}
-
-const isText = (bytes: Bytes): boolean => /^\P{Cc}+$/u.test(toText(bytes) ?? '');
-
-const textsIn = (field: Field): Bytes[] => (field.kind === 'bytes' ? [field.bytes].filter(isText) : field.fields.flatMap(textsIn));
-
-const quoted = (bytes: Bytes): string => `“${show(bytes.slice(0, maxTextLength))}${bytes.length > maxTextLength ? '…' : ''}”`;

@@ -1,4 +1,4 @@
-import { fromText, show, type Bytes } from '../api/bytes';
+import { fromText, show, toHex, type Bytes } from '../api/bytes';
 
 /** The prefix of all keys of Granary.Orleans. Below it, each ServiceId and each ClusterId has a folder. */
 export const root = 'orleans/';
@@ -6,6 +6,12 @@ export const root = 'orleans/';
 /** Reverses the providers' escaping of a name in a key. */
 export const unescaped = (segment: Bytes): Bytes =>
   segment.replace(/%([0-9a-f]{2})/gi, (_, digits: string) => String.fromCharCode(parseInt(digits, 16)));
+
+/** Escapes a name as the providers do. */
+export const escaped = (name: Bytes): Bytes => name.replace(/[^\w.~-]/g, (byte) => `%${toHex(byte).toUpperCase()}`);
+
+/** Random digits for a new key. */
+export const randomHex = (bytes: number): string => toHex(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(bytes))));
 
 /** The name of a folder, for display. */
 export const nameOf = (folder: Bytes): string => show(unescaped(folder.split('/').at(-2) ?? ''));

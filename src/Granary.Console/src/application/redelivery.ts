@@ -1,42 +1,78 @@
 import { show, toBase64, type Bytes } from '../api/bytes';
-import { call } from '../api/client';
-import { get } from '../api/keys';
-import type { TxnResponse } from '../api/types';
+import { get, guarded } from '../api/keys';
+import { bytes } from '../ui/format';
+import { Backlog } from './backlog';
+import { backlogLimitOf } from './deployment';
 import type { Entry } from './entries';
+import { randomHex } from './names';
+import type { Source } from './reading';
+
+export type Redelivered = 'moved' | 'full' | 'changed' | 'invalid';
 
 /**
- * Moves a dead letter to the end of its stream's queue, as DeadLetters.RedeliverAsync does. ApplicationTests compares the keys that the
- * two write. The value stays as it is: its subscription restricts the delivery, and a queue ignores its error.
- * @param provider The folder of the stream provider.
+ * Moves dead letters to the end of their streams' queues, as DeadLetters.RedeliverAsync does. ApplicationTests compares the keys that the
+ * two write. A value stays as it is: its subscription restricts the delivery, and a queue ignores its error.
  */
-export async function redeliver(provider: Bytes, { stored, stream }: Entry): Promise<void> {
-  const countKey = `${provider}count`;
-  const count = Number((await get(countKey)).pair?.value);
-  if (!stream) {
-    throw new Error('The value is not a dead letter, so it can only be deleted.');
-  }
-  if (!Number.isInteger(count) || count < 1) {
-    throw new Error(`${show(countKey)} does not hold the number of queues. Start a silo, which stores it.`);
+export class Redelivery {
+  private readonly backlogs = new Map<Bytes, Backlog>();
+
+  // A later letter of such a stream must not overtake the one that was refused.
+  private readonly fullStreams = new Set<string>();
+
+  private constructor(
+    private readonly provider: Bytes,
+    private readonly queueCount: number,
+    private readonly limit: number,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  /** @param provider The folder of the stream provider. */
+  static async start(source: Source, provider: Bytes, signal: AbortSignal): Promise<Redelivery> {
+    const countKey = `${provider}count`;
+    const count = Number((await get(countKey, null, signal)).pair?.value);
+    if (!Number.isInteger(count) || count < 1) {
+      throw new Error(`${show(countKey)} does not hold the number of queues. Start a silo, which stores it.`);
+    }
+    return new Redelivery(provider, count, await backlogLimitOf(source, provider, signal), signal);
   }
 
-  // The hashes of the namespace and the stream, by which producers measure a backlog. Letters of an earlier release have none.
-  const hashes = /-([0-9a-f]{16})-\d+$/.exec(stored.key)?.[1] ?? '0'.repeat(16);
-  const entry = `${provider}${queueOf(stream.hash, count)}/${newEntryId()}-${hashes}-${stored.value.length}`;
-  const letter = toBase64(stored.key);
-  const { succeeded } = await call<TxnResponse>('/v3/kv/txn', {
-    compare: [{ key: letter, target: 'MOD', result: 'EQUAL', mod_revision: stored.modRevision }],
-    success: [{ request_put: { key: toBase64(entry), value: toBase64(stored.value) } }, { request_delete_range: { key: letter } }],
-  });
-  if (!succeeded) {
-    throw new Error('Another client has redelivered, changed or deleted this letter. Refresh the list.');
+  /** What to do about a full queue. */
+  get remedy(): string {
+    const setting = `GranaryQueueOptions.MaxBacklogBytes, which is ${bytes(this.limit)}`;
+    return `Try again later, look for a slow, failing or absent subscriber, or raise ${setting}.`;
+  }
+
+  async move({ stored, stream }: Entry): Promise<Redelivered> {
+    if (!stream) {
+      return 'invalid';
+    }
+
+    // The hashes of the namespace and the stream, by which producers measure a backlog. Letters of an earlier release have none.
+    const hashes = /-([0-9a-f]{16})-\d+$/.exec(stored.key)?.[1] ?? '0'.repeat(16);
+    const queue = `${this.provider}${queueOf(stream.hash, this.queueCount)}/`;
+    const entry = `${queue}${newEntryId()}-${hashes}-${stored.value.length}`;
+    const backlog = await this.backlogOf(queue);
+    if (this.fullStreams.has(stream.name) || !backlog.admits(entry)) {
+      this.fullStreams.add(stream.name);
+      return 'full';
+    }
+    const put = { request_put: { key: toBase64(entry), value: toBase64(stored.value) } };
+    const { isDone } = await guarded(stored.key, stored.modRevision, put, { request_delete_range: { key: toBase64(stored.key) } });
+    if (isDone) {
+      backlog.add(entry);
+    }
+    return isDone ? 'moved' : 'changed';
+  }
+
+  private async backlogOf(queue: Bytes): Promise<Backlog> {
+    const known = this.backlogs.get(queue);
+    const backlog = known && !known.isOutdated ? known : await Backlog.measure(queue, this.limit, this.signal);
+    this.backlogs.set(queue, backlog);
+    return backlog;
   }
 }
 
 // Orleans spreads the queues evenly on a ring of 32-bit hashes, and a stream belongs to the next one.
 const queueOf = (hash: number, count: number): number => Math.ceil(hash / (Math.floor(2 ** 32 / count) + 1)) % count;
 
-// The time, and then random digits.
-function newEntryId(): string {
-  const random = [...crypto.getRandomValues(new Uint8Array(10))].map((byte) => byte.toString(16).padStart(2, '0'));
-  return Date.now().toString(16).padStart(12, '0') + random.join('');
-}
+const newEntryId = (): string => Date.now().toString(16).padStart(12, '0') + randomHex(10);

@@ -1,5 +1,5 @@
 import type { Bytes } from '../api/bytes';
-import { get, type KeyValue } from '../api/keys';
+import { get, prefixRange, range, type KeyValue } from '../api/keys';
 import type { Span } from '../api/spans';
 import { foldersOf, listKeys, valuesOf, type Source } from './reading';
 import { sizesOf, type FolderSize } from './sizes';
@@ -13,6 +13,31 @@ const maxReferences = 200;
 /** A version of a state. Of a large one, the value is only the first chunk. */
 export interface State extends KeyValue {
   size: number;
+}
+
+/** The parts of a state's key. */
+export interface StateAddress {
+  key: Bytes;
+  /** The folders of the ServiceId, and of this state of all grains of the type. */
+  service: Bytes;
+  folder: Bytes;
+  /** The key below the service's storage. */
+  path: Bytes;
+  provider: Bytes;
+  /** TYPE/KEY */
+  grain: Bytes;
+  /** The key that refers to the chunks, if there are any. */
+  reference: Bytes;
+}
+
+/** Returns null for a key that is not that of a state. */
+export function addressOf(key: Bytes): StateAddress | null {
+  const [, service, path = '', provider = '', name, grain = '', type] =
+    /^(orleans\/[^/]+\/)storage\/(([^/!]+)\/([^/!]+)\/(([^/]+)\/.*)\/state)$/s.exec(key) ?? [];
+  if (service === undefined) {
+    return null;
+  }
+  return { key, service, folder: `${service}storage/${provider}/${name}/${type}/`, path, provider, grain, reference: referenceOf(key) };
 }
 
 /** The states of each grain type, by provider and state name. The folder of a row is PROVIDER/NAME/TYPE/. */
@@ -35,15 +60,32 @@ export async function grainTypesOf(source: Source, onRows: (rows: FolderSize[]) 
 
 /** Resolves the reference of a large state, at the revision of that version. */
 export async function withValue(version: KeyValue, revision: string | null, signal: AbortSignal): Promise<State> {
-  const referenceKey = version.key.slice(0, -stateSuffix.length) + referenceSuffix;
-  const reference = version.value === '' ? (await get(referenceKey, revision, signal)).pair : null;
+  const reference = version.value === '' ? (await get(referenceOf(version.key), revision, signal)).pair : null;
   if (!reference) {
     return { ...version, size: version.value.length };
   }
-  const provider = version.key.split('/').slice(0, 4).join('/');
-  const { pair: chunk } = await get(`${provider}/pieces/${reference.value.split(' ')[0]}/000`, revision, signal);
+  const { pair: chunk } = await get(`${chunksOf(version.key, reference)}000`, revision, signal);
   return { ...version, value: chunk?.value ?? '', size: sizeIn(reference) };
 }
+
+/** Whether a key-value may stand for a large state. */
+export const mayHaveChunks = ({ key, value }: KeyValue): boolean => value === '' && addressOf(key) !== null;
+
+/** Joins all chunks of the latest version of a large state. If that is a later one, a write that is based on this version fails. */
+export async function withWholeValue(version: KeyValue, signal?: AbortSignal): Promise<KeyValue> {
+  const { pair: reference, revision } = mayHaveChunks(version) ? await get(referenceOf(version.key), null, signal) : { pair: null };
+  if (!reference) {
+    return version;
+  }
+  const { pairs } = await range(prefixRange(chunksOf(version.key, reference)), { revision: revision ?? null, signal });
+  return { ...version, value: pairs.map(({ value }) => value).join('') };
+}
+
+/** The prefix of the chunks to which a state's reference refers. */
+export const chunksOf = (state: Bytes, reference: KeyValue): Bytes =>
+  `${state.split('/').slice(0, 4).join('/')}/pieces/${reference.value.split(' ')[0]}/`;
+
+const referenceOf = (state: Bytes): Bytes => state.slice(0, -stateSuffix.length) + referenceSuffix;
 
 const isReference = (key: Bytes): boolean => key.endsWith(referenceSuffix);
 

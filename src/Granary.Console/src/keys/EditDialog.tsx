@@ -1,12 +1,15 @@
 import { useMemo, useState } from 'preact/hooks';
 import { fromHex, parse, show, toText, type Bytes } from '../api/bytes';
-import { putIfUnchanged, type KeyValue } from '../api/keys';
+import type { KeyValue } from '../api/keys';
+import { mayHaveChunks, withWholeValue } from '../application/states';
 import { announce } from '../ui/Announcer';
 import { Dialog, Failure, useAction } from '../ui/Dialog';
 import { closeDraft } from '../ui/drafts';
+import { useLoad } from '../ui/load';
 import { Changes } from './HistoryPane';
 import { parseExactly, syntaxErrorOf } from './json';
 import { bytesOf, ValueField, writtenOf } from './ValueField';
+import { useSaving } from './writing';
 
 /** Why a value that was JSON, or starts like JSON, is not valid; null if there is nothing to warn about. */
 function jsonErrorOf(text: string, wasJson: boolean): string | null {
@@ -33,8 +36,23 @@ interface EditDialogProps {
 }
 
 /** Writes a value if nobody else has meanwhile; else shows theirs beside one's own, which stays. */
-export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
+export const EditDialog = (props: EditDialogProps) => (mayHaveChunks(props.pair) ? <LargeStateEditor {...props} /> : <Editor {...props} />);
+
+function LargeStateEditor({ pair, onClose, onWritten }: EditDialogProps) {
+  const { value, error } = useLoad((signal) => withWholeValue(pair, signal), [pair], { interval: null });
+  if (value) {
+    return <Editor pair={value} onClose={onClose} onWritten={onWritten} />;
+  }
+  return (
+    <Dialog title="Reading the state's chunks…" onClose={onClose}>
+      <Failure error={error} />
+    </Dialog>
+  );
+}
+
+function Editor({ pair, onClose, onWritten }: EditDialogProps) {
   const [written, setWritten] = useState(() => writtenOf(pair.value));
+  const { save, isUnchecked } = useSaving(written.text);
   const [conflict, setConflict] = useState<Conflict | null>(null);
   const theirs = conflict?.theirs;
   const wasJson = useMemo(() => parseExactly(toText(pair.value) ?? '') !== undefined, [pair]);
@@ -42,7 +60,7 @@ export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
   const based = theirs === undefined ? pair.modRevision : (theirs?.modRevision ?? '0');
   const { run, isBusy, error } = useAction(async () => {
     const mine = bytesOf(written);
-    const outcome = await putIfUnchanged(pair.key, mine, based);
+    const outcome = await save(pair.key, mine, based);
     onWritten();
     if (outcome.isDone) {
       announce(`Saved at revision ${outcome.revision}`);
@@ -70,7 +88,7 @@ export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
           {isBusy ? 'Close' : 'Cancel'}
         </button>
         <button type="button" class="primary" disabled={isBusy} onClick={run}>
-          {jsonError === null ? action : `${action} anyway`}
+          {isUnchecked ? `${action} unchecked` : jsonError === null ? action : `${action} anyway`}
         </button>
       </footer>
     </Dialog>
@@ -101,6 +119,7 @@ interface CreateDialogProps {
 export function CreateDialog({ prefix, onClose, onCreated }: CreateDialogProps) {
   const [name, setName] = useState(show(prefix));
   const [written, setWritten] = useState(() => writtenOf(''));
+  const { save, isUnchecked } = useSaving(`${name}\n${written.text}`);
   const jsonError = written.isHex ? null : jsonErrorOf(written.text, false);
   const isWritten = written.text !== '' || name !== show(prefix);
   const { run, isBusy, error } = useAction(async () => {
@@ -108,7 +127,7 @@ export function CreateDialog({ prefix, onClose, onCreated }: CreateDialogProps) 
     if (key === '') {
       throw new Error('The key must not be empty.');
     }
-    const outcome = await putIfUnchanged(key, bytesOf(written), '0');
+    const outcome = await save(key, bytesOf(written), '0');
     if (!outcome.isDone) {
       throw new Error('The key already exists. Nothing was written.');
     }
@@ -128,7 +147,7 @@ export function CreateDialog({ prefix, onClose, onCreated }: CreateDialogProps) 
           {isBusy ? 'Close' : 'Cancel'}
         </button>
         <button type="button" class="primary" disabled={isBusy} onClick={run}>
-          {jsonError === null ? 'Create' : 'Create anyway'}
+          {isUnchecked ? 'Create unchecked' : jsonError === null ? 'Create' : 'Create anyway'}
         </button>
       </footer>
     </Dialog>

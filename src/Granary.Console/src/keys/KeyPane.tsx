@@ -1,16 +1,16 @@
 import { useState } from 'preact/hooks';
 import { show, type Bytes } from '../api/bytes';
 import { ApiError, session, settings } from '../api/client';
-import { deleteIfUnchanged, get, lease, leaseName, type KeyValue } from '../api/keys';
+import { get, lease, leaseName, type KeyValue } from '../api/keys';
 import { leaseInterval, TimeLeft } from '../leases/TimeLeft';
-import { announce } from '../ui/Announcer';
-import { Confirm, Dialog, Failure } from '../ui/Dialog';
+import { Dialog, Failure } from '../ui/Dialog';
 import { copy } from '../ui/copy';
 import { bytes, duration } from '../ui/format';
 import { useLoad } from '../ui/load';
 import { link } from '../ui/route';
 import { useStore } from '../ui/store';
 import { commandsOf } from './commands';
+import { DeleteDialog } from './DeleteDialog';
 import { DeletedKey } from './DeletedKey';
 import { EditDialog } from './EditDialog';
 import { HistoryPane } from './HistoryPane';
@@ -97,23 +97,7 @@ export function KeyPane({ name, revision, onRevision, onClose, onWritten }: KeyP
       )}
       {dialog?.kind === 'edit' && <EditDialog pair={dialog.pair} onClose={close} onWritten={written} />}
       {dialog?.kind === 'copy' && <CopyDialog pair={dialog.pair} onClose={close} />}
-      {dialog?.kind === 'delete' && (
-        <Confirm
-          title="Delete this key?"
-          action="Delete"
-          onClose={close}
-          onConfirm={async () => {
-            const outcome = await deleteIfUnchanged(name, dialog.pair.modRevision);
-            written();
-            if (!outcome.isDone && outcome.theirs) {
-              throw new Error(`Conflict: another client changed the key at revision ${outcome.theirs.modRevision}. Nothing was deleted. Close this dialog to review the new value.`);
-            }
-            announce('Key deleted');
-          }}
-        >
-          <bdi>{show(name)}</bdi> will be deleted unless it has changed since revision {dialog.pair.modRevision}.
-        </Confirm>
-      )}
+      {dialog?.kind === 'delete' && <DeleteDialog pair={dialog.pair} onClose={close} onWritten={written} />}
     </article>
   );
 }

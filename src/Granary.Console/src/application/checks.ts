@@ -1,0 +1,52 @@
+import { show, toBase64, toText, type Bytes } from '../api/bytes';
+import { ApiError, call } from '../api/client';
+import { get } from '../api/keys';
+import type { Int64 } from '../api/types';
+import { randomHex } from './names';
+import type { StateAddress } from './states';
+
+const leaseSeconds = 30;
+const responseTimeout = 5000;
+const pollInterval = 100;
+
+/** No silo has said whether the application can read a state. */
+export class UncheckedError extends Error {
+  constructor(cause: string) {
+    super(`Nothing was saved, because the state could not be checked. ${cause} If you save it unchecked, the grain may fail to activate.`);
+  }
+}
+
+/** Asks the silos through the store whether the application can read a value as this state. StateChecks of Granary.Orleans responds. */
+export async function checkState(address: StateAddress, value: Bytes): Promise<void> {
+  const objection = await objectionTo(address, value);
+  if (objection !== '') {
+    throw new Error(`Nothing was saved. ${toText(objection) ?? show(objection)}`);
+  }
+}
+
+// The lease removes the request and its response, also if the page is closed.
+async function objectionTo({ service, path }: StateAddress, value: Bytes): Promise<Bytes> {
+  const folder = `${service}checks/`;
+  const id = randomHex(16);
+  const { ID } = await call<{ ID: Int64 }>('/v3/lease/grant', { TTL: leaseSeconds });
+  try {
+    await call('/v3/kv/put', { key: toBase64(`${folder}requests/${id}/${path}`), value: toBase64(value), lease: ID });
+    return await responseAt(`${folder}responses/${id}`);
+  } catch (error) {
+    throw error instanceof ApiError && error.isDenied ? new UncheckedError(`Ask for permission to read and write ${show(folder)}.`) : error;
+  } finally {
+    await Promise.allSettled([call('/v3/lease/revoke', { ID })]);
+  }
+}
+
+async function responseAt(key: Bytes): Promise<Bytes> {
+  const deadline = performance.now() + responseTimeout;
+  while (performance.now() < deadline) {
+    await new Promise((resolve) => setTimeout(resolve, pollInterval));
+    const { pair } = await get(key);
+    if (pair) {
+      return pair.value;
+    }
+  }
+  throw new UncheckedError('No silo has responded. Start one whose grain class declares this state.');
+}

@@ -1,0 +1,103 @@
+import { fromText, show, type Bytes } from '../api/bytes';
+
+// These repeat IndexValues of Granary.Orleans. A value has parts, each of which starts with a letter for its kind.
+const separator = ' ';
+export const terminator = '!';
+const exponentOffset = 500;
+const specialNumbers: Record<string, string> = { na: '-Infinity', nc: '0', ne: 'Infinity', nf: 'NaN' };
+
+const hints: Record<string, string> = {
+  s: 'Text starts with',
+  i: 'Grain ID starts with',
+  b: 'true or false',
+  g: 'GUID',
+  d: 'UTC time, as 2030-01-31T12',
+  t: 'Ticks',
+  x: 'Hex digits',
+  n: 'Number',
+};
+
+/** What a user enters for a part of this kind. */
+export const hintOf = (kind: string): string => hints[kind] ?? 'Value';
+
+/**
+ * What the entries start with whose first parts are these. Only the last one may be incomplete, and a number never is.
+ * Returns null if a part is not of its kind.
+ */
+export function encode(kinds: string, entered: string[]): Bytes | null {
+  const parts = entered.map((text, index) => partOf(kinds[index] ?? 's', text));
+  if (parts.includes(null)) {
+    return null;
+  }
+  const isExact = parts.length > 0 && 'nt'.includes(kinds[parts.length - 1] ?? 's');
+  return parts.join(separator) + (isExact ? (parts.length < kinds.length ? separator : terminator) : '');
+}
+
+/** The letter of each part of an entry's value. */
+export const kindsOf = (value: Bytes): string => value.split(separator).map((part) => part.charAt(0)).join('');
+
+/** An entry's value, for display. */
+export const decode = (value: Bytes): string => value.split(separator).map(textOf).join(', ');
+
+function partOf(kind: string, text: string): Bytes | null {
+  switch (kind) {
+    case 'n':
+      return numberPartOf(text.trim());
+    case 't':
+      return numberPartOf(text.trim())?.replace(/^/, 't') ?? null;
+    case 'b':
+      return text === 'true' ? 'b1' : text === 'false' ? 'b0' : null;
+    case 'g':
+    case 'x':
+      return /^[0-9a-f-]*$/i.test(text) ? kind + text.replaceAll('-', '').toLowerCase() : null;
+    default:
+      return kind + fromText(text).replace(/[^#-\xff]/g, (byte) => `"${byte.charCodeAt(0).toString(16).padStart(2, '0')}`);
+  }
+}
+
+const inverted = (digits: string): string => digits.replace(/\d/g, (digit) => String(9 - Number(digit)));
+
+// On the digits, because a JavaScript number cannot hold every long or decimal.
+function numberPartOf(text: string): Bytes | null {
+  const match = /^(-?)(\d+)(?:\.(\d*))?(?:e([+-]?\d+))?$/i.exec(text);
+  if (!match) {
+    return Object.keys(specialNumbers).find((part) => specialNumbers[part] === text) ?? null;
+  }
+  const [, sign, whole = '', fraction = '', power = 0] = match;
+  const significant = (whole + fraction).replace(/^0+/, '');
+  if (significant === '') {
+    return 'nc';
+  }
+  const exponent = significant.length - fraction.length + Number(power);
+  const magnitude = String(exponent + exponentOffset).padStart(3, '0') + significant.replace(/0+$/, '');
+  return sign === '' ? `nd${magnitude}` : `nb${inverted(magnitude)}~`;
+}
+
+function textOf(part: Bytes): string {
+  const rest = part.slice(1);
+  switch (part[0]) {
+    case '0':
+      return 'null';
+    case 'n':
+      return numberOf(part);
+    case 't':
+      return `${numberOf(rest)} ticks`;
+    case 'b':
+      return String(rest === '1');
+    default:
+      return show(rest.replace(/"([0-9a-f]{2})/g, (_, digits: string) => String.fromCharCode(parseInt(digits, 16))));
+  }
+}
+
+function numberOf(part: Bytes): string {
+  const isNegative = part.startsWith('nb');
+  const magnitude = isNegative ? inverted(part.slice(2, -1)) : part.slice(2);
+  if (!/^\d{4,}$/.test(magnitude)) {
+    return specialNumbers[part] ?? show(part);
+  }
+  const exponent = Number(magnitude.slice(0, 3)) - exponentOffset;
+  const digits = magnitude.slice(3);
+  const whole = exponent > 0 ? digits.slice(0, exponent).padEnd(exponent, '0') : '0';
+  const fraction = exponent > 0 ? digits.slice(exponent) : '0'.repeat(-exponent) + digits;
+  return `${isNegative ? '-' : ''}${whole}${fraction === '' ? '' : `.${fraction}`}`;
+}
