@@ -82,6 +82,43 @@ public sealed class KeyCountTests : IDisposable
             iter: Tier.Count(quick: 12, full: 40));
 
     [Fact]
+    public void Counts_in_an_uncommitted_batch_include_its_changes_and_leave_the_cache_right() =>
+        Gen.Select(Changes.Array[1, 3], Ranges).Array[1, 12].Seeded().Sample(
+            batches =>
+            {
+                using var replica = new Replica(new MemoryStore());
+                var log = new AppliedLog(replica);
+                log.Write(new Change(0, Keys, 2, IsDelete: false).Request, Cancellation);
+                foreach (var (changes, range) in batches)
+                {
+                    using var view = replica.View();
+                    var batch = new BatchEvaluation(view);
+                    Array.ForEach(changes, change => batch.Txn(change.Request, Cancellation));
+                    var counted = new RangeRequest(range) { Revision = 0 };
+                    var whole = new RangeRequest(counted) { CountOnly = false, Limit = 0 };
+
+                    Assert.Equal(ReadIn(batch, whole).Kvs.Count, ReadIn(batch, counted).Count);
+
+                    MustCount(counted, view);
+                    log.Write(changes[0].Request, Cancellation);
+                }
+            },
+            iter: Tier.Count(quick: 12, full: 40));
+
+    [Fact]
+    public void A_count_after_a_write_in_its_batch_fills_the_cache()
+    {
+        PutAll(_log);
+        using var view = _replica.View();
+        var batch = new BatchEvaluation(view);
+        batch.Txn(new Change(10, 20, 3, IsDelete: true).Request, Cancellation);
+
+        Assert.Equal(Keys - 4, ReadIn(batch, new RangeRequest { Key = Key(0), RangeEnd = Key(Keys), CountOnly = true }).Count);
+
+        Assert.InRange(Steps(new RangeRequest { Limit = 10 }), 1, 20);
+    }
+
+    [Fact]
     public void Counted_keys_are_not_scanned_again_at_this_or_an_earlier_revision()
     {
         PutAll(_log);
@@ -149,6 +186,9 @@ public sealed class KeyCountTests : IDisposable
         (whole.CountOnly, whole.Limit, whole.KeysOnly) = (false, 0, true);
         Assert.Equal(RangeEvaluation.Run(whole, view, Cancellation).Kvs.Count, RangeEvaluation.Run(request, view, Cancellation).Count);
     }
+
+    private static RangeResponse ReadIn(BatchEvaluation batch, RangeRequest request) =>
+        batch.Txn(new TxnRequest { Success = { new RequestOp { RequestRange = request } } }, Cancellation).Responses[0].ResponseRange;
 
     private static void PutAll(AppliedLog log) => log.Write(new Change(0, Keys, 1, IsDelete: false).Request, Cancellation);
 

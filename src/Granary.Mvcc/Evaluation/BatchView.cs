@@ -137,8 +137,22 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
                 .Where(keys.Contains).Select(key => new KeyValuePair<ByteString, KeyValue?>(key, _changed[key]))];
     }
 
-    public KeyCount Counted(KeyRange keys, long revision) =>
-        HasChanges && revision == Revision ? new KeyCount(0, [keys]) : committed.Counted(keys, Math.Min(revision, committed.Revision));
+    public KeyCount Counted(KeyRange keys, long revision)
+    {
+        if (!HasChanges || revision != Revision)
+        {
+            return committed.Counted(keys, Math.Min(revision, committed.Revision));
+        }
+
+        if (_bulk.Count > 0)
+        {
+            return new KeyCount(0, [keys]);
+        }
+
+        // The scan of the uncounted parts sees the batch's changes itself.
+        var (count, uncounted) = committed.Counted(keys, committed.Revision);
+        return new KeyCount(count + Growth(keys) - uncounted.Sum(Growth), uncounted);
+    }
 
     public ByteString StartOfLast(KeyRange keys, long count) => committed.StartOfLast(keys, count);
 
@@ -147,6 +161,16 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
         if (!HasChanges || revision != Revision)
         {
             committed.Remember(keys, Math.Min(revision, committed.Revision), parts);
+        }
+        else if (_bulk.Count == 0)
+        {
+            committed.Remember(keys, committed.Revision, [.. parts.Select(AsCommitted)]);
+        }
+
+        CountedPart AsCommitted(CountedPart part, int index)
+        {
+            var end = index + 1 < parts.Count ? parts[index + 1].Start : keys.End;
+            return part with { Count = part.Count - Growth(new KeyRange(part.Start, end)) };
         }
     }
 
@@ -199,6 +223,10 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
 
         _undo.Clear();
     }
+
+    /// <summary>How many keys the batch has created in a range, less those that it has deleted. Bulk deletions do not count.</summary>
+    private int Growth(KeyRange keys) =>
+        ChangedIn(keys).Sum(change => (change.Value is null ? 0 : 1) - (committed.Find(change.Key, committed.Revision) is null ? 0 : 1));
 
     /// <summary>Whether a bulk deletion covers the key's committed version.</summary>
     private bool IsDeleted(ByteString key, long lease)
