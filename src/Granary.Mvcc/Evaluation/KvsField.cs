@@ -29,6 +29,9 @@ public static class KvsField
         return length;
     }
 
+    /// <summary>Returns the key-value of one field. Its length ends with the first byte that lacks the high bit.</summary>
+    public static ReadOnlySpan<byte> WithoutHead(ReadOnlySpan<byte> field) => field[(field[1..].IndexOfAnyInRange<byte>(0, 0x7f) + 2)..];
+
     /// <summary>Writes a key-value, and returns the bytes written.</summary>
     public static int Write(IBufferWriter<byte> target, KeyValue keyValue)
     {

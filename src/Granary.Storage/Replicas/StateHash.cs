@@ -1,5 +1,5 @@
+using System.Buffers;
 using System.Diagnostics;
-using Google.Protobuf;
 using Granary.Files;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
@@ -23,6 +23,7 @@ public static class StateHash
         // As in etcd, hash the bucket name first, so that an empty store is not mistaken for one without a checksum.
         var hash = Crc32C.Compute("key"u8);
         var scanned = 0;
+        var field = new ArrayBufferWriter<byte>();
         using var cursor = view.Scan(KeyRange.All, revision);
         while (cursor.MoveNext(cancellationToken))
         {
@@ -32,7 +33,9 @@ public static class StateHash
             }
 
             // The encoding includes field lengths, so different states never produce the same bytes.
-            hash = Crc32C.Continue(hash, cursor.Read(withValue: true).ToByteArray());
+            field.ResetWrittenCount();
+            cursor.WriteTo(field, withValue: true);
+            hash = Crc32C.Continue(hash, KvsField.WithoutHead(field.WrittenSpan));
         }
 
         view.Metrics.Hash.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
