@@ -40,6 +40,8 @@ internal sealed class BatchQueue<TRequest, TResult>(
     /// <summary>Whether the requests are writes, whose outcome is unknown if they time out after they were sent.</summary>
     public bool HasWrites { get; init; }
 
+    public int MaxRequests => Math.Max(1, _maxRequests);
+
     public Task<TResult> Run(TRequest request, Bytes key, int bytes, CancellationToken cancellationToken) =>
         Run(request, key, claims: [], bytes, cancellationToken);
 

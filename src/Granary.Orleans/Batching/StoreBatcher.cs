@@ -10,6 +10,8 @@ namespace Granary.Orleans.Batching;
 /// </remarks>
 internal sealed class StoreBatcher
 {
+    private const int MinKeysOfOwnTxn = 8;
+
     private static readonly ConditionalWeakTable<IGranaryClient, StoreBatcher> OfClients = [];
 
     private readonly IGranaryClient _client;
@@ -30,6 +32,25 @@ internal sealed class StoreBatcher
 
     /// <summary>Reads a key. The read is linearizable, because it never joins a txn that has already been sent.</summary>
     public Task<KeyValue?> Get(Bytes key, CancellationToken cancellationToken) => _reads.Run(key, key, key.Length, cancellationToken);
+
+    /// <summary>Reads several keys, which need not be at one revision. Many go in txns of their own, and wait for no batch.</summary>
+    public async Task<KeyValue?[]> Get(IReadOnlyList<Bytes> keys, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (keys.Count >= MinKeysOfOwnTxn)
+            {
+                var parts = await Task.WhenAll(keys.Chunk(_reads.MaxRequests).Select(part => GetAll(part, cancellationToken)));
+                return [.. parts.SelectMany(static part => part)];
+            }
+        }
+        catch (GranaryException limit) when (limit.Reason is FailureReason.TooManyOperations or FailureReason.RequestTooLarge)
+        {
+            // The queue adapts to the server's limits.
+        }
+
+        return await Task.WhenAll(keys.Select(key => Get(key, cancellationToken)));
+    }
 
     public Task<TxnResult> Write(StoreWrite write, CancellationToken cancellationToken)
     {

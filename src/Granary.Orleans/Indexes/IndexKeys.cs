@@ -14,6 +14,7 @@ internal sealed class IndexKeys(IOptions<ClusterOptions> cluster)
     public const string EntriesFolder = "entries/";
 
     private readonly ConcurrentDictionary<StateIndex, string> _prefixes = new();
+    private readonly ConcurrentDictionary<StateIndex, (string Id, Bytes Prefix)> _entries = new();
 
     public string Prefix { get; } = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/indexes/";
 
@@ -49,15 +50,20 @@ internal sealed class IndexKeys(IOptions<ClusterOptions> cluster)
     public string Duplicates(StateIndex index) => $"{Folder(index)}duplicates/";
 
     /// <summary>Returns what the entries start with whose encoded values start with a text.</summary>
-    public Bytes Entries(StateIndex index, string value) => $"{Folder(index)}{EntriesFolder}{value}";
+    public Bytes Entries(StateIndex index, string value) => Entry(index, value, States);
 
     public Bytes Entry(StateIndex index, string value, Bytes state) =>
-        (byte[])[.. Entries(index, value).Span, .. state.Span[States.Length..]];
+        (byte[])[.. AllEntries(index).Span, .. Encoding.UTF8.GetBytes(value), .. state.Span[States.Length..]];
 
     public (string Value, Bytes State) Parse(StateIndex index, Bytes entry)
     {
-        var rest = entry.Span[Entries(index, "").Length..];
+        var rest = entry.Span[AllEntries(index).Length..];
         var length = rest.IndexOf((byte)IndexValues.Terminator) + 1;
         return (Encoding.UTF8.GetString(rest[..length]), (byte[])[.. States.Span, .. rest[length..]]);
     }
+
+    // The start may try several IDs for an index.
+    private Bytes AllEntries(StateIndex index) => _entries.TryGetValue(index, out var known) && known.Id == index.Id
+        ? known.Prefix
+        : (_entries[index] = (index.Id, Folder(index) + EntriesFolder)).Prefix;
 }

@@ -21,12 +21,15 @@ internal sealed partial class IndexReader(
     // Concurrent queries share a txn, and so the reads that show whether the index is complete.
     private readonly ConcurrentDictionary<StateIndex, Reads> _reads = new();
 
+    // For a caller that needs only the revision and the suspects. One key costs the store much less than a range.
+    private Operation NoEntries => field ??= Op.Range(keys.Mark, CountOnly);
+
     /// <summary>Reads a range of entries.</summary>
     /// <exception cref="IndexNotReadyException">The index may be incomplete.</exception>
     public async Task<IndexRead> Read(StateIndex index, KeyRange range, RangeOptions options, CancellationToken cancellationToken)
     {
         await RequireAllStates(index, cancellationToken);
-        return (await Read(index, range, options, claimant: null, cancellationToken))!;
+        return (await Read(index, range, Op.Range(range, options), claimant: null, cancellationToken))!;
     }
 
     /// <summary>Returns the states that a foreign writer may have given a value. The first build of an index has none.</summary>
@@ -34,7 +37,7 @@ internal sealed partial class IndexReader(
     public async Task<IEnumerable<Bytes>> SuspectedHolders(StateIndex index, string value, Bytes claimant, CancellationToken token)
     {
         await RequireAllStates(index, token);
-        var read = await Read(index, KeyRange.Prefix(keys.Entries(index, value)), CountOnly, claimant, token);
+        var read = await Read(index, KeyRange.Prefix(keys.Entries(index, value)), NoEntries, claimant, token);
         return (read?.Suspects ?? []).Select(entry => keys.Parse(index, entry).State).Where(state => state != claimant);
     }
 
@@ -50,7 +53,7 @@ internal sealed partial class IndexReader(
     /// <summary>Returns the index's record, why the index does not respond if so, and whether waiting would not help.</summary>
     public async Task<(IndexRecord Record, string? Obstacle, bool IsBlocked)> Inspect(StateIndex index, CancellationToken cancellationToken)
     {
-        var listing = await ReadsOf(index).Run(Op.Range(keys.Mark, CountOnly), keys.Mark, cancellationToken);
+        var listing = await ReadsOf(index).Run(NoEntries, keys.Mark, cancellationToken);
         var obstacle = await ObstacleOf(index, listing, WaitTime, claimant: null, cancellationToken);
         var hasFailed = (index.Changes.Failure ?? follower.Failure) is not null;
         return (listing.Record, obstacle, hasFailed || IsBlocked(index, listing.Record));
@@ -88,12 +91,12 @@ internal sealed partial class IndexReader(
 
     // Returns null for a claim during the first build.
     private async Task<IndexRead?> Read(
-        StateIndex index, KeyRange range, RangeOptions options, Bytes? claimant, CancellationToken cancellationToken)
+        StateIndex index, KeyRange range, Operation entries, Bytes? claimant, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
         while (true)
         {
-            var listing = await ReadsOf(index).Run(Op.Range(range, options), range.Key, cancellationToken);
+            var listing = await ReadsOf(index).Run(entries, range.Key, cancellationToken);
             if (claimant is not null && !listing.Record.IsBuilt && !index.WasBuilt)
             {
                 return null;

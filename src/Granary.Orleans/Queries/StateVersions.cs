@@ -17,21 +17,19 @@ internal sealed class StateVersions(IGranaryClient client, StoredStates states)
         var window = new ReadWindow();
         for (var at = 0; at < keys.Count;)
         {
-            var part = await Task.WhenAll(keys.GetRange(at, Math.Min(window.Count, keys.Count - at)).Select(ReadInline));
-            foreach (var stored in part)
+            var part = await _batcher.Get(keys.GetRange(at, Math.Min(window.Count, keys.Count - at)), token);
+            foreach (var current in part)
             {
-                yield return stored is { Value.IsEmpty: true } && states.Parse(stored.Key) is { } address
-                    ? await address.Storage.ReadAt(stored.Key, revision, token)
+                var key = keys[at++];
+                var stored = current?.ModRevision <= revision
+                    ? current
+                    : (await client.RangeAsync(key, new RangeOptions { Revision = revision }, token)).KeyValues.SingleOrDefault();
+                yield return stored is { Value.IsEmpty: true } && states.Parse(key) is { } address
+                    ? await address.Storage.ReadAt(key, revision, token)
                     : stored;
             }
 
             window.Adapt(part.Max(static stored => stored?.Value.Length ?? 0));
-            at += part.Length;
         }
-
-        // The current state comes with a batch of other reads.
-        async Task<KeyValue?> ReadInline(Bytes key) => await _batcher.Get(key, token) is { } stored && stored.ModRevision <= revision
-            ? stored
-            : (await client.RangeAsync(key, new RangeOptions { Revision = revision }, token)).KeyValues.SingleOrDefault();
     }
 }

@@ -246,7 +246,10 @@ internal sealed class GranaryGrainStorage(
 
     private async Task<long> Replace(StateKeys keys, string? etag, StoreWrite write, CancellationToken cancellationToken)
     {
-        write = write with { If = [IsCurrent(keys, etag), When.IsMissing(keys.Reference)] };
+        // Looking up the state again costs less than looking up a missing key. A clear must also find the chunks of an edited state.
+        var isOverwrite = etag is not null && write.ValueBytes > 0;
+        var hasNoChunks = isOverwrite ? When.Value(keys.State) != default(Bytes) : When.IsMissing(keys.Reference);
+        write = write with { If = [IsCurrent(keys, etag), hasNoChunks] };
         var replaced = await _batcher.Write(keys.Further is null ? write : write.With(keys.Further), cancellationToken);
         return replaced.HasSucceeded
             ? replaced.Revision

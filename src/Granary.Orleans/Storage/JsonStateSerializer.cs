@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using System.Text;
 using Granary.Streams.Hosting;
+using Microsoft.Extensions.ObjectPool;
 using Newtonsoft.Json;
 using Newtonsoft.Json.Serialization;
 using Orleans.Serialization;
@@ -14,6 +16,9 @@ internal sealed class JsonStateSerializer : IGrainStorageSerializer
 {
     // Ends a text whose hidden members are known to be readable. Other writers never read them, so theirs can hold anything.
     private const char VerifiedMark = '\n';
+
+    private static readonly ObjectPool<StringBuilder> Builders =
+        new DefaultObjectPoolProvider().CreateStringBuilderPool(initialCapacity: 1024, maximumRetainedCapacity: 32 << 10);
 
     private readonly ConcurrentDictionary<Type, StateFormat> _formats = new();
     private readonly JsonSerializerSettings _settings;
@@ -63,6 +68,9 @@ internal sealed class JsonStateSerializer : IGrainStorageSerializer
         private readonly JsonSerializerSettings _settings;
         private readonly DeclaredTypeBinder? _binder;
 
+        // Null if the application's resolver of references may keep those of a read.
+        private readonly JsonSerializer? _sharedReader;
+
         public StateFormat(Type state, JsonSerializerSettings settings, IServiceProvider services)
         {
             // An application's own binder decides alone.
@@ -71,19 +79,22 @@ internal sealed class JsonStateSerializer : IGrainStorageSerializer
             _state = state;
             _settings = _binder is null ? settings : new JsonSerializerSettings(settings) { SerializationBinder = this };
             IsVerified = _verified.ContainsKey;
+            _sharedReader = settings.ReferenceResolverProvider is null && JsonConvert.DefaultSettings is null ? CreateSerializer() : null;
         }
 
         public Func<Type, bool> IsVerified { get; }
 
         public string Write(object? state, WrittenTypes written)
         {
-            using var text = new StringWriter(CultureInfo.InvariantCulture);
+            var builder = Builders.Get();
+            using var text = new StringWriter(builder, CultureInfo.InvariantCulture);
             var outer = WrittenTypes.Current;
             WrittenTypes.Current = written;
             try
             {
                 var serializer = CreateSerializer();
                 using var writer = new JsonTextWriter(text) { Formatting = serializer.Formatting, CloseOutput = false };
+                writer.ArrayPool = PooledCharacters.Instance;
                 serializer.Serialize(writer, state, _state);
             }
             finally
@@ -96,14 +107,16 @@ internal sealed class JsonStateSerializer : IGrainStorageSerializer
                 text.Write(VerifiedMark);
             }
 
-            return text.ToString();
+            var result = builder.ToString();
+            Builders.Return(builder);
+            return result;
         }
 
         public object? Read(string text)
         {
             try
             {
-                return Read(text, CreateSerializer());
+                return Read(text, _sharedReader ?? CreateSerializer());
             }
             catch (Exception) when (text[^1] != VerifiedMark && _settings.ContractResolver is CompleteContracts contracts)
             {
@@ -148,7 +161,7 @@ internal sealed class JsonStateSerializer : IGrainStorageSerializer
         private static bool IsInHiddenMember(Newtonsoft.Json.Serialization.ErrorEventArgs error, CompleteContracts contracts) =>
             error.CurrentObject is { } owner && error.ErrorContext.Path.Split('.', '[').Any(name => contracts.IsHidden(owner, name));
 
-        // A serializer numbers the objects of all its writes in one sequence, so it cannot be shared.
+        // A serializer numbers the objects of all its writes in one sequence, so writes cannot share it.
         private JsonSerializer CreateSerializer()
         {
             var serializer = JsonSerializer.CreateDefault(_settings);
@@ -158,7 +171,7 @@ internal sealed class JsonStateSerializer : IGrainStorageSerializer
 
         private object? Read(string text, JsonSerializer serializer)
         {
-            using var reader = new JsonTextReader(new StringReader(text));
+            using var reader = new JsonTextReader(new StringReader(text)) { ArrayPool = PooledCharacters.Instance };
             return serializer.Deserialize(reader, _state);
         }
     }

@@ -37,20 +37,23 @@ internal sealed class StoredStates(
     /// <summary>Returns null for a key under the service's storage prefix that is not that of a state.</summary>
     public StateAddress? Parse(Bytes key)
     {
-        var text = key.ToString()[_prefix.Length..];
-        var parts = text.EndsWith(Suffix, StringComparison.Ordinal) ? text[..^Suffix.Length].Split('/', 4) : [];
-        if (parts is not [var storage, var name, var type, var id])
+        var text = key.ToString().AsSpan(_prefix.Length);
+        Span<Range> parts = stackalloc Range[4];
+        if (!text.EndsWith(Suffix, StringComparison.Ordinal) || text[..^Suffix.Length].Split(parts, '/') < parts.Length)
         {
             return null;
         }
 
-        var grain = GrainId.Create(GrainType.Create(type), IdSpan.Create(id));
-        return new StateAddress(ReaderOf(Uri.UnescapeDataString(storage)), Uri.UnescapeDataString(name), grain);
+        text = text[..^Suffix.Length];
+        var grain = GrainId.Create(GrainType.Create($"{text[parts[2]]}"), IdSpan.Create($"{text[parts[3]]}"));
+        return new StateAddress(ReaderOf(Uri.UnescapeDataString(text[parts[0]])), Uri.UnescapeDataString(text[parts[1]]), grain);
     }
 
     // The registered provider may be wrapped by the application, or by a move.
-    private GranaryGrainStorage ReaderOf(string name) => _readers.GetOrAdd(name, name =>
-        ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, name, options.Get(name), Array.Empty<IStateExtension>()));
+    private GranaryGrainStorage ReaderOf(string name) => _readers.GetOrAdd(name, static (name, self) => self.CreateReader(name), this);
+
+    private GranaryGrainStorage CreateReader(string name) =>
+        ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, name, options.Get(name), Array.Empty<IStateExtension>());
 }
 
 internal sealed record StateAddress(GranaryGrainStorage Storage, string StateName, GrainId Grain)

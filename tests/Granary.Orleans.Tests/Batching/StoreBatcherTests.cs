@@ -63,6 +63,21 @@ public sealed class StoreBatcherTests(BothServers servers)
     }
 
     [Fact]
+    public async Task Many_keys_are_read_in_their_order_from_a_server_with_low_limits()
+    {
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--engine=memory", "--max-txn-ops=8");
+        await using var client = new GranaryClient(server.Address);
+        var keys = Enumerable.Range(0, 100).Select(static index => (Bytes)$"{index}").ToList();
+        await Task.WhenAll(keys.Skip(1).Select(key => client.PutAsync(key, key, cancellationToken: Cancellation)));
+
+        for (var round = 0; round < 3; round++)
+        {
+            var read = await StoreBatcher.Of(client).Get(keys, Cancellation);
+            Assert.Equal([null, .. keys.Skip(1)], read.Select(static stored => stored?.Value));
+        }
+    }
+
+    [Fact]
     public void A_small_request_does_not_wait_for_large_ones()
     {
         var busy = new TaskCompletionSource<int>();
