@@ -50,6 +50,7 @@ internal static class BenchCommand
         CompareCommand.CreateClient(),
         CompareCommand.CreateInProcess(),
         CompareCommand.CreateRequests(),
+        CompareCommand.CreateInterfaces(),
         ProviderCommands.CreateOrleans(),
         ProviderCommands.CreateMarten(),
         ProviderCommands.CreateQueues(),

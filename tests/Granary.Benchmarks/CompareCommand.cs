@@ -341,6 +341,16 @@ internal static class CompareCommand
                 new RequestComparison(quick ? 100_000 : 1_000_000, parsed.GetValue(rounds) ?? 3, report).Run(token));
     }
 
+    public static Command CreateInterfaces()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "interfaces",
+            "Compare the JSON gateway, /kv, Granary.Client and the Orleans gateway with plain gRPC, the worst ratio first.",
+            [rounds],
+            (parsed, quick, report, token) => new InterfaceComparison(ShortRounds(quick, parsed.GetValue(rounds)), report).Run(token));
+    }
+
     public static Command CreateLateness()
     {
         var leases = new Option<int>("--leases") { Description = "The number of concurrent leases.", DefaultValueFactory = _ => 100_000 };

@@ -14,6 +14,8 @@ internal sealed class ClientLoad(CompareOptions options)
 
     public static readonly byte[] Value = new byte[256];
 
+    public static IEnumerable<string> AllKeys => Enumerable.Range(0, Keys).Select(Key);
+
     /// <summary>Runs concurrent callers, each making sequential calls on its own keys.</summary>
     public async Task<Rate> Measure(int callers, Func<string, Task> call, CancellationToken cancellationToken)
     {

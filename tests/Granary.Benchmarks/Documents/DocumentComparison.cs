@@ -14,7 +14,7 @@ internal sealed class DocumentComparison(CompareOptions options, Report report)
     private const int Scores = 1000;
     private const int Callers = 50;
     private const int PageSize = 50;
-    private const int MessagesPerRound = 5000;
+    private const int MessagesPerRound = 20_000;
 
     private long _changes;
 

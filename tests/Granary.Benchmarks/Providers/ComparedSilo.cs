@@ -16,7 +16,11 @@ internal sealed class ComparedSilo(string name, IHost host, DirectoryInfo home) 
     public static async Task<ComparedSilo> Start(string name, Action<ISiloBuilder> configure, params IEnumerable<Server> members)
     {
         var home = Directory.CreateTempSubdirectory("granary-orleans-");
-        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { ContentRootPath = home.FullName });
+
+        // As in production, the store is outside the content root, whose changes the host watches.
+        var content = home.CreateSubdirectory("application");
+        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { ContentRootPath = content.FullName });
+        builder.Configuration["Granary:DataDir"] = members.Any() ? null : Path.Combine(home.FullName, "store");
         builder.Logging.ClearProviders();
         builder.Configuration["ConnectionStrings:granary"] = string.Join(',', members.Select(static member => member.Address));
         builder.Configuration["Granary:ListenClientUrls"] = "http://127.0.0.1:0";

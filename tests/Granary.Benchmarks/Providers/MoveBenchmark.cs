@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using Granary.Benchmarks.Applications;
+using Granary.Benchmarks.Documents;
 using Granary.Benchmarks.Reports;
 using Granary.Client;
 using Granary.Orleans;
@@ -54,9 +55,9 @@ internal sealed class MoveBenchmark(int grains, Report report)
 
     private static void MoveIn(ISiloBuilder silo) => silo.UseGranary().MoveToGranary();
 
-    // A handler, which another benchmark has, cannot keep its state in Redis.
+    // The handlers of other benchmarks cannot keep their states in Redis.
     private static void MoveBack(ISiloBuilder silo) => silo.UseGranary().MoveBackFromGranary().Services
-        .PostConfigure<GrainTypeOptions>(static grains => grains.Classes.Remove(typeof(HandlingCounterGrain)));
+        .PostConfigure<GrainTypeOptions>(static grains => grains.Classes.ExceptWith([typeof(HandlingCounterGrain), typeof(TallyGrain)]));
 
     private static GranaryMove MoveOf(IServiceProvider services) => services.GetRequiredService<GranaryMove>();
 

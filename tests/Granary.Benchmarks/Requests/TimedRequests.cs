@@ -62,6 +62,8 @@ internal static class TimedRequests
         new("lease, time to live", static at => at.Client.GetLeaseAsync(at.Lease)),
         new("lease, time to live with keys", static at => at.Client.GetLeaseAsync(at.Lease, withKeys: true)),
         new("leases", static at => at.Client.ListLeasesAsync()),
+        new("lock and unlock", static at => PassLock(at.Client)),
+        new("a lock that passes 200 waiters", static at => Task.WhenAll(Enumerable.Range(0, 200).Select(_ => PassLock(at.Client)))),
     ];
 
     private static IEnumerable<TimedRequest> Others =>
@@ -93,6 +95,9 @@ internal static class TimedRequests
         await at.Client.PutAsync("other/1", RequestTarget.Value);
         await at.Client.DeleteAsync(deleted, options);
     });
+
+    private static async Task PassLock(GranaryClient client) =>
+        await (await client.LockAsync("lock", TimeSpan.FromMinutes(1))).DisposeAsync();
 
     private static Task<TxnResult> CompareAndPut(GranaryClient client, string key) =>
         client.Txn().If(When.Value(key) == RequestTarget.Value).Then(Op.Put(key, RequestTarget.Value)).CommitAsync();
