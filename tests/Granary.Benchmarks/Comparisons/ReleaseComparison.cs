@@ -11,12 +11,15 @@ internal sealed class ReleaseComparison(int rounds, Report report)
     // Ratios vary by about a fifth between runs.
     private const double Tolerance = 0.8;
 
+    private const string Providers = "Orleans' providers: ";
+    private const string ThreeMembers = $"{Providers}three members beside Redis";
+
     private static readonly (string[] Command, string[] Tables, string[] Rows)[] Benchmarks =
     [
         (["compare", "--only", "Kubernetes, recorded objects, 100"], ["Kubernetes"], ["req/s"]),
         (["compare", "--only", "put, 100 clients"], ["put"], ["req/s"]),
         (["compare", "--only", "range"], ["range"], ["req/s"]),
-        (["orleans"], ["Orleans' providers: Granary beside Redis", "Orleans' providers: embedded Granary beside Redis"], ["states"]),
+        (["orleans"], [$"{Providers}Granary beside Redis", $"{Providers}embedded Granary beside Redis", ThreeMembers], ["states"]),
         (["indexes", "--quick"], ["Indexes"], ["reads", "writes"]),
     ];
 
