@@ -23,7 +23,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       # The scripts install Debian's packages, and the nemesis mounts file systems.
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     timeout-minutes: 300
     env:
@@ -39,7 +39,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          global-json-file: global.json
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

@@ -16,7 +16,7 @@ jobs:
   files:
     runs-on: ubuntu-24.04
     # Debian 12: a server that is linked against a newer glibc may not start there.
-    container: node:22-bookworm
+    container: node:26-bookworm
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
@@ -27,7 +27,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          global-json-file: global.json
       - uses: azure/setup-helm@v5
       - run: .ci/release
       - name: Check that the files have the tag's version

@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       # The scripts install Debian's packages, and the tests mount file systems and create namespaces.
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     timeout-minutes: 60
     steps:
@@ -32,7 +32,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          global-json-file: global.json
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
@@ -46,7 +46,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          global-json-file: global.json
       - run: dotnet restore Actors.sln -p:NuGetAudit=true -p:NuGetAuditMode=all -warnaserror
 
   portable:
@@ -63,7 +63,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          global-json-file: global.json
       - run: dotnet test -c Release --solution tests/Portable.slnf --filter-class 'Granary.*' --minimum-expected-tests 1
       - name: Build and run the program
         run: dotnet run -c Release --project src/Granary.Server -- version

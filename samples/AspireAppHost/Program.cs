@@ -12,7 +12,7 @@ var orleans = builder.AddOrleans("orleans")
     .WithReminders(store)
     .WithGrainDirectory("Default", store);
 
-builder.AddProject<Projects.AspireService>("service")
+builder.AddDotnetProject("service", "../AspireService/AspireService.csproj")
     .WithHttpEndpoint()
     .WithHttpHealthCheck("/health")
     .WithReference(store)

@@ -3,12 +3,12 @@
 # For both architectures, use docker buildx build --platform linux/amd64,linux/arm64. The server is cross-compiled, so nothing is emulated.
 
 # The console. Its files are the same on every platform.
-FROM --platform=$BUILDPLATFORM node:22-slim AS console
+FROM --platform=$BUILDPLATFORM node:26-slim AS console
 WORKDIR /console
 COPY src/Granary.Console .
 RUN npm ci --no-audit --no-fund && npm run build
 
-FROM --platform=$BUILDPLATFORM mcr.microsoft.com/dotnet/sdk:10.0 AS build
+FROM --platform=$BUILDPLATFORM mcr.microsoft.com/dotnet/sdk:11.0 AS build
 ARG BUILDARCH
 ARG TARGETARCH
 RUN case "$BUILDARCH:$TARGETARCH" in \
@@ -28,7 +28,7 @@ RUN dotnet publish src/Granary.Server -c Release -p:Native=true --runtime "linux
  && mkdir /data
 
 # The final image has no shell or package manager, and runs as a non-root user.
-FROM mcr.microsoft.com/dotnet/runtime-deps:10.0-noble-chiseled
+FROM mcr.microsoft.com/dotnet/runtime-deps:11.0-resolute-chiseled
 COPY --from=build /granary /granary
 COPY --from=build --chown=$APP_UID /data /data
 USER $APP_UID

@@ -14,7 +14,7 @@ public static class GranaryResourceExtensions
     /// <example>
     /// <code>
     /// var store = builder.AddGranary("store");
-    /// builder.AddProject&lt;Projects.Api&gt;("api").WithReference(store).WaitFor(store);
+    /// builder.AddDotnetProject("api", "../Api").WithReference(store).WaitFor(store);
     /// </code>
     /// </example>
     public static IResourceBuilder<GranaryResource> AddGranary(

@@ -1,11 +1,9 @@
-#if NET9_0_OR_GREATER
 using System.Xml.Linq;
 using Granary.Client;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 
 namespace Granary.DataProtection;
 
-// ASP.NET Core 8 has no interface for deleting elements.
 internal sealed partial class GranaryXmlRepository : IDeletableXmlRepository
 {
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
@@ -45,4 +43,3 @@ internal sealed partial class GranaryXmlRepository : IDeletableXmlRepository
         public int? DeletionOrder { get; set; }
     }
 }
-#endif

@@ -69,7 +69,7 @@ public sealed partial class ProductionExampleTests
     private static int Configure(TestSupport.Server instance, string secret)
     {
         var manual = File.ReadAllText(Path.Combine(Repository.Root, "docs", "dotnet", "production.md"));
-        var example = JsonDocument.Parse(FirstExample().Match(manual).Groups[1].Value).RootElement.GetProperty("Granary");
+        var example = JsonElement.Parse(FirstExample().Match(manual).Groups[1].Value).GetProperty("Granary");
         var metrics = LoopbackPorts.Take();
         foreach (var name in example.EnumerateObject().Select(setting => setting.Name))
         {

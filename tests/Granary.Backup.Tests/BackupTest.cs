@@ -99,7 +99,7 @@ public abstract class BackupTest : SnapshotTest
     {
         var run = await Backup("verify", ["--json", .. arguments]);
         MustSucceed(run);
-        return [.. JsonDocument.Parse(run.Output).RootElement.GetProperty("histories").EnumerateArray()];
+        return [.. JsonElement.Parse(run.Output).GetProperty("histories").EnumerateArray()];
     }
 
     /// <summary>The bases and change files in the directory, in log order.</summary>

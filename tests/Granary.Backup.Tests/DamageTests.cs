@@ -66,7 +66,7 @@ public sealed class DamageTests : BackupTest
         }
 
         MustFail(await Backup("verify"), newest.Name, Path.GetFileName(manifest), "The newest restorable point is revision 2");
-        var report = JsonDocument.Parse((await Backup("verify", "--json")).Output).RootElement;
+        var report = JsonElement.Parse((await Backup("verify", "--json")).Output);
         Assert.Equal((false, 2), (report.GetProperty("ok").GetBoolean(), report.GetProperty("problems").GetArrayLength()));
         await using var restored = await Restored([]);
         MustEqual(["a=1"], await Contents(restored), "key-values");

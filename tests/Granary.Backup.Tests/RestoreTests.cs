@@ -101,8 +101,8 @@ public sealed class RestoreTests : BackupTest
             Url,
             (await Tool.Granary(Cancellation, "status", "--endpoints", server.Endpoint, "--user", "root:pw")).Output,
             StringComparison.Ordinal);
-        var status = JsonDocument.Parse(
-            (await Tool.Granary(Cancellation, "status", "--json", "--endpoints", server.Endpoint, "--user", "ann:pw")).Output).RootElement;
+        var status = JsonElement.Parse(
+            (await Tool.Granary(Cancellation, "status", "--json", "--endpoints", server.Endpoint, "--user", "ann:pw")).Output);
         Assert.Equal("", status.GetProperty("backup").GetProperty("url").GetString());
         await server.Stop(Cancellation);
 

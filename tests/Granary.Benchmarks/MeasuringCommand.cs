@@ -43,7 +43,7 @@ internal static class MeasuringCommand
             }
             catch (Exception) when (cancellationToken.IsCancellationRequested)
             {
-                await Console.Error.WriteLineAsync("The measurement was interrupted.");
+                Console.Error.WriteLine("The measurement was interrupted.");
                 return InterruptedExitCode;
             }
 

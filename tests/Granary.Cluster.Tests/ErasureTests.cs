@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Grpc.Core;
-using ZstdSharp;
 
 namespace Granary.Cluster.Tests;
 
@@ -222,9 +221,8 @@ public sealed class ErasureTests : GroupTest
             return [];
         }
 
-        using var decompressor = new Decompressor();
         var records = await Column("record", "log");
-        var chunks = (await Column("bytes", "snapshot_chunk")).Select(chunk => decompressor.Unwrap(chunk).ToArray());
+        var chunks = (await Column("bytes", "snapshot_chunk")).Select(chunk => Storage.Binary.Zstandard.Decompress(chunk).ToArray());
         return [.. records.Where(HasSecret).Select(static _ => "log").Union(chunks.Where(HasSecret).Select(static _ => "snapshot_chunk"))];
 
         async Task<byte[][]> Column(string column, string table) =>

@@ -65,7 +65,8 @@ public sealed class DotnetEtcdTests(DefaultPair pair) : ConformanceTest(pair), I
             await Eventually.Holds("both events came", () => Task.FromResult(seen.Count >= 3), TimeSpan.FromSeconds(30), Cancellation);
             Assert.Equal(["created", "Put watched/a=1", "Delete watched/a="], seen);
 
-            var held = await client.LockAsync("a lock", cancellationToken: Cancellation);
+            var session = await client.LeaseGrantAsync(new Etcdserverpb.LeaseGrantRequest { TTL = 60 }, cancellationToken: Cancellation);
+            var held = await client.LockAsync("a lock", session.ID, cancellationToken: Cancellation);
             Assert.StartsWith("a lock/", held.Key.ToStringUtf8(), StringComparison.Ordinal);
             await client.UnlockAsync(held.Key.ToStringUtf8(), cancellationToken: Cancellation);
             await stop.CancelAsync();

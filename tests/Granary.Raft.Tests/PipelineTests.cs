@@ -23,7 +23,7 @@ public sealed class PipelineTests
             if (request is RaftRequest.Append { IsPipelined: true, Entries.Count: > 0 })
             {
                 _ = held.AddOrUpdate(to, 1, static (_, count) => count + 1) > 1 && overlapped.TrySetResult();
-                await Task.WhenAny(overlapped.Task, Task.Delay(cluster.Times.HeartbeatInterval));
+                await overlapped.Task.WaitAsync(cluster.Times.HeartbeatInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 held.AddOrUpdate(to, 0, static (_, count) => count - 1);
             }
         };

@@ -55,7 +55,7 @@ internal sealed class Invocation
         }
         catch (Exception exception)
         {
-            await Console.Error.WriteLineAsync($"Unhandled exception. {exception}");
+            Console.Error.WriteLine($"Unhandled exception. {exception}");
         }
 
         TrySend('x', $"{exitCode}");

@@ -1,6 +1,6 @@
 using System.Formats.Tar;
 using System.Globalization;
-using ZstdSharp;
+using System.IO.Compression;
 
 namespace Granary.Upgrade.Fixtures;
 
@@ -38,7 +38,6 @@ public sealed record Fixture(string Release, string Name)
     public const string DumpFile = "postgres.sql";
 
     private const string ArchiveExtension = ".tar.zst";
-    private const int CompressionLevel = 19;
 
     public static string Root => Path.Combine(Repository.Root, "tests", "Granary.Upgrade.Tests", "Fixtures");
 
@@ -59,7 +58,7 @@ public sealed record Fixture(string Release, string Name)
 
     public void ExtractTo(string directory)
     {
-        using var archive = new TarReader(new DecompressionStream(File.OpenRead(ArchivePath), leaveOpen: false));
+        using var archive = new TarReader(new ZstandardStream(File.OpenRead(ArchivePath), CompressionMode.Decompress));
         while (archive.GetNextEntry() is { } entry)
         {
             SparseFile.Write(Path.Combine(directory, entry.Name), entry.DataStream ?? Stream.Null);
@@ -70,7 +69,7 @@ public sealed record Fixture(string Release, string Name)
     {
         Directory.CreateDirectory(Path.Combine(Root, Release));
         File.WriteAllLines(ContentPath, content);
-        using var archive = new TarWriter(new CompressionStream(File.Create(ArchivePath), CompressionLevel, leaveOpen: false));
+        using var archive = new TarWriter(new ZstandardStream(File.Create(ArchivePath), CompressionLevel.SmallestSize));
         var files = Directory.GetFiles(directory, "*", SearchOption.AllDirectories);
 
         // RocksDB's text logs are not data, and describe the machine.

@@ -10,7 +10,7 @@ start_host() {
   # Not in $work, because the path of a socket has at most 104 bytes.
   host_directory="$(mktemp -d)" || abort "there is no temporary directory"
   GRANARY_TEST_HOST="$host_directory/socket"
-  start_group "$host_label" tests/Granary.TestHost/bin/Release/net10.0/Granary.TestHost "$GRANARY_TEST_HOST"
+  start_group "$host_label" tests/Granary.TestHost/bin/Release/net11.0/Granary.TestHost "$GRANARY_TEST_HOST"
   host=$!
   until [ -S "$GRANARY_TEST_HOST" ]; do
     kill -0 "$host" 2>/dev/null || { finish_host; finish; }

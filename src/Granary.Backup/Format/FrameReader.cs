@@ -1,13 +1,13 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using ZstdSharp;
+using Granary.Storage.Binary;
 
 namespace Granary.Backup.Format;
 
 /// <summary>Reads framed objects.</summary>
 internal static class FrameReader
 {
-    private static readonly int MaxPayloadBytes = Compressor.GetCompressBound(FrameProtection.ContentBytes);
+    private static readonly int MaxPayloadBytes = Zstandard.MaxFrameBytes(FrameProtection.ContentBytes);
 
     /// <summary>Reads the header, which precedes the frames.</summary>
     /// <exception cref="InvalidDataException">The object is truncated.</exception>
@@ -25,7 +25,6 @@ internal static class FrameReader
         Stream source, byte[] header, string name, IReadOnlyList<BackupKey> keys, Action<ReadOnlyMemory<byte>, int> take)
     {
         using var protection = FrameProtection.Parse(header, name, keys);
-        using var decompressor = new Decompressor();
         var frame = ArrayPool<byte>.Shared.Rent(MaxPayloadBytes + protection.TagBytes);
         var content = ArrayPool<byte>.Shared.Rent(FrameProtection.ContentBytes);
         for (var (offset, lengthWord) = ((long)header.Length, 0u); lengthWord < FrameProtection.LastFrame;)
@@ -40,7 +39,7 @@ internal static class FrameReader
             }
 
             var stored = sizeof(uint) + length + protection.TagBytes;
-            take(content.AsMemory(0, Decompress(decompressor, frame.AsSpan(0, length), content)), stored);
+            take(content.AsMemory(0, Zstandard.Decompress(frame.AsSpan(0, length), content)), stored);
             offset += stored;
         }
 
@@ -51,18 +50,6 @@ internal static class FrameReader
 
         ArrayPool<byte>.Shared.Return(frame);
         ArrayPool<byte>.Shared.Return(content);
-    }
-
-    private static int Decompress(Decompressor decompressor, ReadOnlySpan<byte> payload, Span<byte> content)
-    {
-        try
-        {
-            return decompressor.Unwrap(payload, content);
-        }
-        catch (ZstdException exception)
-        {
-            throw new InvalidDataException($"a frame cannot be decompressed: {exception.Message}", exception);
-        }
     }
 
     private static void Fill(Stream source, byte[] buffer, int count)

@@ -1,18 +1,17 @@
 using System.Buffers.Binary;
 using Granary.Backup.Targets;
-using ZstdSharp;
+using Granary.Storage.Binary;
 
 namespace Granary.Backup.Format;
 
 /// <summary>Writes framed objects, one at a time, and reuses its buffers between them.</summary>
-internal sealed class FrameWriter(BackupKey? key) : IDisposable
+internal sealed class FrameWriter(BackupKey? key)
 {
     // The fastest standard level, because compression competes with requests for the CPU.
     private const int Level = 1;
 
-    private readonly Compressor _compressor = new(Level);
     private readonly byte[] _content = new byte[FrameProtection.ContentBytes];
-    private readonly byte[] _frame = new byte[sizeof(uint) + Compressor.GetCompressBound(FrameProtection.ContentBytes) + FrameProtection.MaxTagBytes];
+    private readonly byte[] _frame = new byte[sizeof(uint) + Zstandard.MaxFrameBytes(FrameProtection.ContentBytes) + FrameProtection.MaxTagBytes];
 
     /// <param name="name">The object's name.</param>
     /// <param name="produce">Passes the content, in chunks of any size, to its argument.</param>
@@ -26,12 +25,10 @@ internal sealed class FrameWriter(BackupKey? key) : IDisposable
         write(Frame(protection, content.Current, isLast: true));
     }
 
-    public void Dispose() => _compressor.Dispose();
-
     private ReadOnlyMemory<byte> Frame(FrameProtection protection, ReadOnlySpan<byte> content, bool isLast)
     {
         var body = _frame.AsSpan(sizeof(uint));
-        var length = _compressor.Wrap(content, body);
+        var length = Zstandard.Compress(content, body, Level);
         var lengthWord = (uint)length | (isLast ? FrameProtection.LastFrame : 0);
         BinaryPrimitives.WriteUInt32BigEndian(_frame, lengthWord);
         protection.Protect(lengthWord, body[..length], body.Slice(length, protection.TagBytes));

@@ -100,7 +100,7 @@ public sealed partial class BackupAgent(
         using var uploading = new CancellationTokenSource();
         using var registration = cancellationToken.Register(() => uploading.CancelAfter(FinalUploadTimeout));
         var progress = new UploadProgress(replica.State.ClusterId, leader.Id, target, _records, monitor);
-        using var changes = new ChangeUploader(target, _records, progress, monitor);
+        var changes = new ChangeUploader(target, _records, progress, monitor);
         _retries.Run(ListObjects, () => changes.Resume(uploading.Token), uploading.Token);
 
         var dueBytes = Math.Min(ChangeUploader.FileBytes, monitor.Options.BufferBytes / 4);

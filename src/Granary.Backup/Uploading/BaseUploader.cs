@@ -146,7 +146,7 @@ internal sealed partial class BaseUploader(
             IsStart = closesGap && !hasLoss,
             IsEncryptedBase = _options.Key is not null,
         };
-        using var frames = _options.Key is null ? null : new FrameWriter(_options.Key);
+        var frames = _options.Key is null ? null : new FrameWriter(_options.Key);
         return ObjectUpload.Run(target, monitor, snapshot, export.Layout.SizeBytes, frames, export.WriteTo, cancellationToken);
     }
 

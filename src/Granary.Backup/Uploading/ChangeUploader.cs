@@ -6,7 +6,7 @@ using Granary.Storage.Replicas.Records;
 namespace Granary.Backup.Uploading;
 
 /// <summary>Uploads a leader's buffered records as change files, starting where the backup ends. One thread uses it.</summary>
-internal sealed class ChangeUploader(IBackupTarget target, RecordBuffer records, UploadProgress progress, BackupMonitor monitor) : IDisposable
+internal sealed class ChangeUploader(IBackupTarget target, RecordBuffer records, UploadProgress progress, BackupMonitor monitor)
 {
     /// <summary>The size of a full change file before compression.</summary>
     public const int FileBytes = 3 << 20;
@@ -44,8 +44,6 @@ internal sealed class ChangeUploader(IBackupTarget target, RecordBuffer records,
             progress.BaseDue.Notify();
         }
     }
-
-    public void Dispose() => _frames.Dispose();
 
     // An object counts only as far as this log has followed its term: another log may have continued that term.
     private long? NewestIndexIn(IEnumerable<(string Name, long Bytes)> listing)

@@ -60,17 +60,6 @@ public sealed class Txn
         return this;
     }
 
-    // C# 12, the default language of .NET 8, expands params only for arrays.
-
-    /// <inheritdoc cref="If(ReadOnlySpan{Condition})"/>
-    public Txn If(params Condition[] conditions) => If(new ReadOnlySpan<Condition>(conditions));
-
-    /// <inheritdoc cref="Then(ReadOnlySpan{Operation})"/>
-    public Txn Then(params Operation[] operations) => Then(new ReadOnlySpan<Operation>(operations));
-
-    /// <inheritdoc cref="Else(ReadOnlySpan{Operation})"/>
-    public Txn Else(params Operation[] operations) => Else(new ReadOnlySpan<Operation>(operations));
-
     /// <summary>Executes the transaction.</summary>
     /// <exception cref="GranaryException">
     /// The server rejected the transaction or did not respond. See <see cref="GranaryException.MayHaveHappened"/>.

@@ -98,6 +98,6 @@ public static class GranaryJson
             _defaults = options;
         }
 
-        return (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T));
+        return options.GetTypeInfo<T>();
     }
 }

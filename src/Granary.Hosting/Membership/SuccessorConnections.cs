@@ -61,8 +61,14 @@ internal static partial class SuccessorConnections
         var manager = services.GetRequiredService(Type.GetType(ConnectionManager, throwOnError: true)!);
         var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(typeof(SuccessorConnections));
         var removals = 0;
-        while (removals < Removals && await Task.WhenAny(serving, Task.Delay(PollInterval)) != serving)
+        while (removals < Removals)
         {
+            await serving.WaitAsync(PollInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (serving.IsCompleted)
+            {
+                return;
+            }
+
             // While the silo counts as alive, Orleans would dial it again.
             if (silos.IsDeadSilo(dialed))
             {

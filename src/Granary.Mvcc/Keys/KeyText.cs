@@ -21,7 +21,7 @@ public static class KeyText
         {
             if (Rune.DecodeFromUtf8(key, out var rune, out var length) == OperationStatus.Done && IsPrintable(rune) && !IsEscape(key, out _))
             {
-                text.Append(rune.ToString());
+                text.Append(rune);
             }
             else
             {

@@ -84,8 +84,14 @@ internal sealed class LogTrimmer(
     // The work may be waiting for the disk space that the retained entries have.
     private async Task ReviewDuring(Task work)
     {
-        while (retention.SizeBytes > 0 && await Task.WhenAny(work, Task.Delay(Interval, CoarseClock.Instance)) != work)
+        while (retention.SizeBytes > 0)
         {
+            await work.WaitAsync(Interval, CoarseClock.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (work.IsCompleted)
+            {
+                break;
+            }
+
             ReviewRetention();
         }
 

@@ -75,7 +75,7 @@ internal static class BackupRecoverCommand
         }
         catch (Exception) when (writer is { HasSent: true })
         {
-            await Console.Error.WriteLineAsync("granary: some of the changes may have been made; run the same command again to make the rest");
+            Console.Error.WriteLine("granary: some of the changes may have been made; run the same command again to make the rest");
             throw;
         }
 

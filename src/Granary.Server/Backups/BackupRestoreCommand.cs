@@ -73,7 +73,7 @@ internal static class BackupRestoreCommand
         using var copy = new RestoredCopy(Path.GetDirectoryName(path)!);
         await copy.Fill(restore, cancellationToken);
         var revision = await ConsoleProgress.Run(progress => Export(copy, path, progress, cancellationToken));
-        await Console.Error.WriteLineAsync($"granary: wrote revision {revision} to {path}, which `granary snapshot restore` and `etcdutl snapshot restore` accept");
+        Console.Error.WriteLine($"granary: wrote revision {revision} to {path}, which `granary snapshot restore` and `etcdutl snapshot restore` accept");
     }
 
     /// <summary>Writes a restored point to a new snapshot file, and returns its revision.</summary>

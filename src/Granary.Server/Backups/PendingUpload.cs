@@ -44,7 +44,7 @@ internal sealed class PendingUpload(RemoteServer server, long storeRevision, Res
         }
 
         var seconds = Math.Ceiling(Math.Min(status.IntervalSeconds + GraceSeconds, LongestWaitSeconds));
-        await Console.Error.WriteLineAsync($"granary: {target} is not in the backup yet; waiting up to {seconds} s for its upload");
+        Console.Error.WriteLine($"granary: {target} is not in the backup yet; waiting up to {seconds} s for its upload");
         var start = TimeProvider.System.GetTimestamp();
         while (IsPending(status))
         {

@@ -38,7 +38,7 @@ internal sealed class RestoredCopy : IDisposable
     {
         var result = await ConsoleProgress.Run(progress => Task.Run(() => restore.Into(store, download, progress.Begin, cancellationToken), cancellationToken));
         Reports.Warn(result.Warnings);
-        await Console.Error.WriteLineAsync($"granary: the point in the backup is {result.Point}");
+        Console.Error.WriteLine($"granary: the point in the backup is {result.Point}");
         return result;
     }
 

@@ -54,7 +54,7 @@ internal static class CheckCommand
                 () => Check(DataDirectory.Existing(replica), replica, Rebuilding, cancellationToken), cancellationToken);
             if (result == Damaged)
             {
-                await Console.Error.WriteLineAsync(
+                Console.Error.WriteLine(
                     "granary: to rebuild that replica, start the member, and run `granary store move` with it as both --from and --to");
             }
 
@@ -91,14 +91,14 @@ internal static class CheckCommand
         var check = await ConsoleProgress.Run(progress => Task.Run(() => CheckStore(directory, progress, cancellationToken), cancellationToken));
         foreach (var finding in check.Findings)
         {
-            await Console.Error.WriteLineAsync($"granary: {directory.Store}: {finding}");
+            Console.Error.WriteLine($"granary: {directory.Store}: {finding}");
         }
 
         var journalRecords = directory.Raft.Exists ? directory.Raft.Check() : (long?)null;
         var log = directory.SharesLog || journalRecords is not null ? null : SegmentLogCheck.Run(directory.Log, check.State.AppliedIndex, static (_, record) => LogRecord.Decode(record));
         if (check.Found > 0)
         {
-            await Console.Error.WriteLineAsync(
+            Console.Error.WriteLine(
                 $"granary: {directory.Path} is damaged: {check.Found} inconsistencies. Keep a copy of it, then {remedy}.");
             return Damaged;
         }

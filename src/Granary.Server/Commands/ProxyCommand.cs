@@ -113,7 +113,7 @@ internal static class ProxyCommand
         }
         catch (Exception exception) when (exception is SettingsException or SocketException)
         {
-            await Console.Error.WriteLineAsync($"granary: {exception.Message}");
+            Console.Error.WriteLine($"granary: {exception.Message}");
         }
         catch (OperationCanceledException)
         {

@@ -71,7 +71,7 @@ internal static class StatusCommand
             var error = timeout.IsCancellationRequested || exception is not GranaryException failure ? $"does not respond within {Timeout.TotalSeconds} seconds"
                 : failure.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled ? $"does not respond: {ConnectionFailure.Of(failure)}"
                 : $"failed: {ConnectionFailure.Of(failure)}";
-            await Console.Error.WriteLineAsync($"granary: {options.Endpoint} {error}");
+            Console.Error.WriteLine($"granary: {options.Endpoint} {error}");
             if (asJson)
             {
                 Console.WriteLine(StatusReport.BriefJson(options.Endpoint, error));

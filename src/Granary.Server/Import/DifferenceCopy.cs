@@ -30,7 +30,7 @@ internal sealed class DifferenceCopy(
         var (written, extra) = await ConsoleProgress.Run(progress => Write(
             Differences(revision, progress.Begin($"copying {source.Address} to {target.Address}", count), cancellationToken),
             cancellationToken));
-        await Console.Error.WriteLineAsync(
+        Console.Error.WriteLine(
             $"granary: the target has all {count} keys of revision {revision}; {written} were written"
             + (extra > 0 ? $"; {extra} that only the target has were left alone, --delete removes them" : ""));
         return revision;

@@ -47,7 +47,7 @@ internal sealed class DirectoryImport(RemoteServer from, NewDataDirectory made, 
             }
             catch (SourceCompactedException exception) when (attempt < Attempts)
             {
-                await Console.Error.WriteLineAsync($"granary: {exception.Message}; the import starts again");
+                Console.Error.WriteLine($"granary: {exception.Message}; the import starts again");
                 Directory.Delete(made.Unfinished.Store, recursive: true);
             }
         }

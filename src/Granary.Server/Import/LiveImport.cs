@@ -52,7 +52,7 @@ internal sealed class LiveImport
             return 0;
         }
 
-        await Console.Error.WriteLineAsync($"granary: following {_source.Address}; press Ctrl+C to stop");
+        Console.Error.WriteLine($"granary: following {_source.Address}; press Ctrl+C to stop");
         try
         {
             while (true)
@@ -64,7 +64,7 @@ internal sealed class LiveImport
                 if (isCompacted)
                 {
                     _mirror.Revision = copied;
-                    await Console.Error.WriteLineAsync(
+                    Console.Error.WriteLine(
                         "granary: the source has compacted changes that were not yet copied; keys that they deleted remain in the target, and --delete removes them");
                 }
             }
@@ -73,7 +73,7 @@ internal sealed class LiveImport
         {
             await _mirror.SkipUnrelatedRevisions();
             var part = _options.Keys == KeyRange.All ? "all" : $"the prefix {KeyText.Quoted(_options.Keys.Start)}";
-            await Console.Error.WriteLineAsync($"granary: the target has {part} of {_source.Address} up to revision {_mirror.Revision}");
+            Console.Error.WriteLine($"granary: the target has {part} of {_source.Address} up to revision {_mirror.Revision}");
             return 0;
         }
     }
@@ -99,7 +99,7 @@ internal sealed class LiveImport
         catch (GranaryException exception) when ((ConnectionFailure.IsTransient(exception) || exception.StatusCode == StatusCode.PermissionDenied) && !cancellationToken.IsCancellationRequested)
         {
             // etcd reports an expired token on a watch as a denied permission. If the permission is really missing, the next comparison fails.
-            await Console.Error.WriteLineAsync($"granary: {exception.Message}; trying again");
+            Console.Error.WriteLine($"granary: {exception.Message}; trying again");
             await Task.Delay(RetryInterval, _time, cancellationToken);
         }
         finally
@@ -161,7 +161,7 @@ internal sealed class LiveImport
                 return revision;
             }
 
-            await Console.Error.WriteLineAsync($"granary: {failure}; comparing again");
+            Console.Error.WriteLine($"granary: {failure}; comparing again");
             await Task.Delay(RetryInterval, _time, cancellationToken);
         }
     }

@@ -85,7 +85,7 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
             {
                 if (_reports.TryPass())
                 {
-                    await Console.Error.WriteLineAsync(
+                    Console.Error.WriteLine(
                         $"granary: cannot renew the target's leases, so their keys may expire there: {exception.Message}; trying again");
                 }
             }

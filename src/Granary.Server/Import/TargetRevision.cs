@@ -31,7 +31,7 @@ internal static class TargetRevision
         {
             var request = new RevisionBumpRequest { Revision = ofSource + (long)options.BumpRevision };
             var response = await target.Calls.Invoke(KeyspaceMethods.RevisionBump, request, cancellationToken);
-            await Console.Error.WriteLineAsync($"granary: the target has revision {response.Header.Revision}, and the source {ofSource}");
+            Console.Error.WriteLine($"granary: the target has revision {response.Header.Revision}, and the source {ofSource}");
             return ofSource;
         }
         catch (GranaryException exception) when (exception.StatusCode == StatusCode.Unimplemented)

@@ -163,7 +163,7 @@ internal static class StoreCommand
 
         StoreReport.PrintDetails(store);
         Reports.Warn([effect]);
-        await Console.Error.WriteAsync("Type the store's name to continue: ");
+        Console.Error.Write("Type the store's name to continue: ");
 
         // A signal does not end a read from the terminal.
         var typed = await Task.Run(Console.ReadLine, cancellationToken).WaitAsync(cancellationToken);

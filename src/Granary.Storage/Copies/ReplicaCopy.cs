@@ -4,7 +4,6 @@ using Granary.Storage.Replicas;
 using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Memory;
-using ZstdSharp;
 
 namespace Granary.Storage.Copies;
 
@@ -44,7 +43,6 @@ public static class ReplicaCopy
     /// <summary>The chunks of a state, read lazily.</summary>
     public static IEnumerable<byte[]> Chunks(IStoreSnapshot snapshot)
     {
-        using var compressor = new Compressor(Level);
         var chunk = new ByteWriter();
         foreach (var family in InParts)
         {
@@ -54,13 +52,13 @@ public static class ReplicaCopy
                 Add(chunk, family, cursor);
                 if (chunk.Written.Length >= ChunkBytes)
                 {
-                    yield return compressor.Wrap(chunk.Written).ToArray();
+                    yield return Zstandard.Compress(chunk.Written, Level);
                     chunk.Clear();
                 }
             }
         }
 
-        yield return compressor.Wrap(chunk.Written).ToArray();
+        yield return Zstandard.Compress(chunk.Written, Level);
         chunk.Clear();
         foreach (var family in AsAWhole)
         {
@@ -71,7 +69,7 @@ public static class ReplicaCopy
             }
         }
 
-        yield return compressor.Wrap(chunk.Written).ToArray();
+        yield return Zstandard.Compress(chunk.Written, Level);
     }
 
     /// <summary>A hash of a store's whole content; 0 if it has none. Stores that were restored from the same snapshot have the same one.</summary>
@@ -121,12 +119,11 @@ public static class ReplicaCopy
 
         // Write the last chunk only after all earlier ones are on stable storage.
         byte[]? last = null;
-        using var decompressor = new Decompressor();
         foreach (var chunk in chunks)
         {
             if (last is not null)
             {
-                Decode(last, decompressor, batch);
+                Decode(last, batch);
                 retry.Run(() => store.Write(batch));
             }
 
@@ -140,7 +137,7 @@ public static class ReplicaCopy
         }
         else
         {
-            Decode(last, decompressor, batch);
+            Decode(last, batch);
         }
 
         retry.Run(() => store.Write(batch));
@@ -199,26 +196,19 @@ public static class ReplicaCopy
         }
     }
 
-    private static void Decode(byte[] chunk, Decompressor decompressor, IStoreBatch batch)
+    private static void Decode(byte[] chunk, IStoreBatch batch)
     {
-        try
+        var reader = new ByteReader(Zstandard.Decompress(chunk));
+        while (!reader.IsAtEnd)
         {
-            var reader = new ByteReader(decompressor.Unwrap(chunk));
-            while (!reader.IsAtEnd)
+            var family = (Family)reader.Byte();
+            if (!Enum.IsDefined(family))
             {
-                var family = (Family)reader.Byte();
-                if (!Enum.IsDefined(family))
-                {
-                    throw new InvalidDataException($"a chunk has entries of the unknown family {(int)family}");
-                }
-
-                var key = reader.LengthAndBytes();
-                batch.Put(family, key, reader.LengthAndBytes());
+                throw new InvalidDataException($"a chunk has entries of the unknown family {(int)family}");
             }
-        }
-        catch (ZstdException exception)
-        {
-            throw new InvalidDataException("a chunk is damaged", exception);
+
+            var key = reader.LengthAndBytes();
+            batch.Put(family, key, reader.LengthAndBytes());
         }
     }
 }

@@ -74,7 +74,7 @@ internal sealed class ShopLedger
                     errors.Add(exception.Message);
                 }
 
-                await Task.WhenAny(changing, Task.Delay(pause));
+                await changing.WaitAsync(pause).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

@@ -94,7 +94,7 @@ internal sealed class AdversityComparison(int rounds, string only, Report report
 
             var outcome = await Measure(own ?? group, scenario, cancellationToken);
             _outcomes[(product, scenario)].Add(outcome);
-            await Console.Error.WriteLineAsync($"{product}, {scenario.Name}: {outcome}");
+            Console.Error.WriteLine($"{product}, {scenario.Name}: {outcome}");
         }
     }
 

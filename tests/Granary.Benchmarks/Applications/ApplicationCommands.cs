@@ -103,7 +103,7 @@ internal static class ApplicationCommands
         for (var next = first; next < end; next += StatesPerFill)
         {
             await instances[0].Call("fill", [next, Math.Min(end, next + StatesPerFill)], cancellationToken);
-            await Console.Error.WriteLineAsync($"{Math.Min(end, next + StatesPerFill):N0} states");
+            Console.Error.WriteLine($"{Math.Min(end, next + StatesPerFill):N0} states");
         }
 
         var peakBytes = instances.Max(static instance => instance.PeakBytes);
@@ -122,7 +122,7 @@ internal static class ApplicationCommands
                 peakBytes = Math.Max(peakBytes, instance.PeakBytes);
                 await instance.End(Signals.Terminate);
                 starts.Add((await instance.Start(cancellationToken)).TotalSeconds);
-                await Console.Error.WriteLineAsync($"An instance was ready after {starts[^1]:F1} s");
+                Console.Error.WriteLine($"An instance was ready after {starts[^1]:F1} s");
             }
 
             await Task.Delay(TimeSpan.FromSeconds(10), cancellationToken);

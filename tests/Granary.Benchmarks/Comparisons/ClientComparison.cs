@@ -32,7 +32,7 @@ internal sealed class ClientComparison(CompareOptions options, Report report) : 
                 await load.Measure(Callers, key => ours.PutAsync(key, ClientLoad.Value, cancellationToken: cancellationToken), cancellationToken),
                 await load.Measure(Callers, key => ours.GetAsync(key, cancellationToken), cancellationToken),
                 await ClientLoad.Watch(ours, (start, told, ending) => ClientLoad.Told(ours, start, told, ending), cancellationToken)));
-            await Console.Error.WriteLineAsync($"dotnet-etcd {otherRounds[^1]}, Granary.Client {ourRounds[^1]}");
+            Console.Error.WriteLine($"dotnet-etcd {otherRounds[^1]}, Granary.Client {ourRounds[^1]}");
         }
 
         var table = report.Table("Two clients of one server", "dotnet-etcd", "Granary.Client");

@@ -25,9 +25,9 @@ internal sealed class FailoverComparison(int kills, ClusterEngine engine, bool i
     public async Task Run(CancellationToken cancellationToken)
     {
         var etcd = await Measure(Product.Etcd, cancellationToken);
-        await Console.Error.WriteLineAsync($"etcd: {Told(etcd)}");
+        Console.Error.WriteLine($"etcd: {Told(etcd)}");
         var granary = await Measure(Product.Granary, cancellationToken);
-        await Console.Error.WriteLineAsync($"Granary: {Told(granary)}");
+        Console.Error.WriteLine($"Granary: {Told(granary)}");
         var table = report.Table($"Silence when the leader {(isOrderly ? "shuts down" : "is killed")}, {kills} times, as each of {Clients} clients sees it");
         table.Row("median, ms", "F0", Better.Less, Median.Of(etcd, static silence => silence), Median.Of(granary, static silence => silence), isPrincipal: true);
         table.Row("maximum, ms", "F0", Better.Less, etcd.Max(), granary.Max(), isPrincipal: true);

@@ -84,7 +84,7 @@ internal sealed class FootprintComparison(double timeScale, Report report)
     {
         Uri[] endpoints = [.. servers.Select(static server => new Uri(server.Address))];
         var load = new LoadOptions { Endpoints = endpoints, Connections = 12, Keys = keys, Warmup = TimeSpan.Zero, Duration = _load };
-        await Console.Error.WriteLineAsync($"{servers[0].Product}: {await LoadRun.Run(load, cancellationToken)}");
+        Console.Error.WriteLine($"{servers[0].Product}: {await LoadRun.Run(load, cancellationToken)}");
         return servers.Select(Memory.Of).MaxBy(static memory => memory.Peak);
     }
 

@@ -20,7 +20,7 @@ internal sealed class InProcessComparison(CompareOptions options, Report report)
             {
                 wireRounds.Add(await Measure(server.Client, cancellationToken));
                 directRounds.Add(await Measure(server.InProcessClient, cancellationToken));
-                await Console.Error.WriteLineAsync($"by gRPC {wireRounds[^1]}, within the cluster {directRounds[^1]}");
+                Console.Error.WriteLine($"by gRPC {wireRounds[^1]}, within the cluster {directRounds[^1]}");
             }
         }
 

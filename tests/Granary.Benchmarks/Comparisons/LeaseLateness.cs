@@ -62,7 +62,7 @@ internal sealed class LeaseLateness(int leases, int putsPerSecond, Report report
                 },
                 cancellationToken)));
             var live = _leases.Count(static one => one.GoneAt == 0);
-            await Console.Error.WriteLineAsync($"{product}: {live} leases live");
+            Console.Error.WriteLine($"{product}: {live} leases live");
             var random = new Random(Seed);
             var now = Stopwatch.GetTimestamp();
             foreach (var one in _leases)

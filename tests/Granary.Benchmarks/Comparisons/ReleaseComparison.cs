@@ -25,9 +25,11 @@ internal sealed class ReleaseComparison(int rounds, Report report)
 
     public async Task Run(CancellationToken cancellationToken)
     {
-        await Console.Error.WriteLineAsync($"Preparing release {Releases.Last}. The first time, that takes some minutes.");
+        Console.Error.WriteLine($"Preparing release {Releases.Last}. The first time, that takes some minutes.");
         var release = await Tool.Build("tools/get-release-checkout", cancellationToken, Releases.Last);
-        var releasedTool = Path.Combine(release, "tests/Granary.Benchmarks/bin/Release/net10.0/granary-bench");
+        var releasedTool = Directory
+            .GetFiles(Path.Combine(release, "tests/Granary.Benchmarks/bin/Release"), "granary-bench", SearchOption.AllDirectories)
+            .Single();
         var table = report.Table("Ratios to the peer", $"release {Releases.Last}", "this build");
         foreach (var (command, tables, rows) in Benchmarks)
         {

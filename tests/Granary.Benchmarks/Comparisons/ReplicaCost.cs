@@ -35,7 +35,7 @@ internal sealed class ReplicaCost(CompareOptions options, Report report)
         async Task<double> Measure()
         {
             var result = await LoadRun.Run(load, cancellationToken);
-            await Console.Error.WriteLineAsync($"{group.Servers.Count} members: {result}");
+            Console.Error.WriteLine($"{group.Servers.Count} members: {result}");
             await ServerDisk.Compact(leader, cancellationToken);
             return result.ServerCpuMicrosecondsPerRequest!.Value;
         }

@@ -95,7 +95,7 @@ internal sealed class SnapshotComparison(CompareOptions options, Report report)
         await taken.CancelAsync();
         var figures = new Statistics(
             bytes / Megabyte, seconds, (ProcessSample.Of(server.ProcessId).Cpu - before.Cpu).TotalSeconds, await peak - before.RssMegabytes);
-        await Console.Error.WriteLineAsync($"{server.Product}: {figures}");
+        Console.Error.WriteLine($"{server.Product}: {figures}");
         return figures;
     }
 

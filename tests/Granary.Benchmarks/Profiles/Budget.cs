@@ -23,7 +23,7 @@ internal sealed class Budget(TimeSpan warmup, TimeSpan duration, TextWriter outp
         var measured = new List<(double Microseconds, IReadOnlyDictionary<string, double> Shares)>();
         foreach (var (title, workload) in Columns)
         {
-            await Console.Error.WriteLineAsync($"budget: {title}");
+            Console.Error.WriteLine($"budget: {title}");
             measured.Add(await Measure(workload, cancellationToken));
         }
 

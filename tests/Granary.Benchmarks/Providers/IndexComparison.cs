@@ -77,7 +77,7 @@ internal sealed class IndexComparison(CompareOptions options, int states, Report
         await _storage.WriteStateAsync("state", GrainOf(number), new GrainState<IndexedState>(state), cancellationToken);
         if ((number + 1) % 100_000 == 0)
         {
-            await Console.Error.WriteLineAsync($"{number + 1:N0} states");
+            Console.Error.WriteLine($"{number + 1:N0} states");
         }
     }
 

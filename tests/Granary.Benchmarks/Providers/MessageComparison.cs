@@ -36,7 +36,7 @@ internal sealed class MessageComparison(CompareOptions options, int pending, Rep
         var start = DateTimeOffset.UtcNow.AddHours(1);
         await Parallel.ForAsync(0, pending, Concurrency, async (i, token) =>
             await scheduler.ScheduleAsync(TimesOf(streams, i), start, start.AddMilliseconds(i), $"{i}", token));
-        await Console.Error.WriteLineAsync($"scheduled {pending / clock.Elapsed.TotalSeconds:F0} items/s");
+        Console.Error.WriteLine($"scheduled {pending / clock.Elapsed.TotalSeconds:F0} items/s");
         var beside = await MeasureLateness(scheduler, streams, cancellationToken);
         var due = report.Table($"{DueItemsPerSecond} items a second with a due time", "alone", $"beside {pending:N0} pending");
         due.Row("late, least, ms", "F1", Better.Less, alone[0], beside[0]);

@@ -49,7 +49,7 @@ internal sealed class MoveBenchmark(int grains, Report report)
         {
             await Measure("moving all states", async () => Check(await MoveOf(services).FinishAsync(cancellationToken)));
             var status = await services.GetRequiredService<IGranaryClient>().GetStatusAsync(cancellationToken);
-            await Console.Error.WriteLineAsync($"The store has {status.DatabaseBytesInUse >> 20} MiB.");
+            Console.Error.WriteLine($"The store has {status.DatabaseBytesInUse >> 20} MiB.");
         }
     }
 

@@ -70,7 +70,7 @@ internal sealed class OrleansProviders(ComparedSilo silo)
         var (_, callers, call) = All[index];
         var rate = await load.Measure(callers, key => call(this, key), cancellationToken);
         _results.Add((workload, rate.PerSecond));
-        await Console.Error.WriteLineAsync($"{Store}: {rate.PerSecond:F0} {workload}; {rate.Bytes:F0} bytes allocated for each");
+        Console.Error.WriteLine($"{Store}: {rate.PerSecond:F0} {workload}; {rate.Bytes:F0} bytes allocated for each");
     }
 
     private static GrainId Grain(string key) => GrainId.Create("compared", key);

@@ -34,7 +34,7 @@ internal sealed class QueueComparison(CompareOptions options, FileInfo script, R
                 await MeasureRate(streams, options.Warmup, cancellationToken);
                 var rate = await MeasureRate(streams, options.Duration, cancellationToken);
                 results.Add((rate, await MeasureDelays(streams, cancellationToken)));
-                await Console.Error.WriteLineAsync($"{silo.Name}: {rate:F0} items/s");
+                Console.Error.WriteLine($"{silo.Name}: {rate:F0} items/s");
             }
         }
 

@@ -46,7 +46,7 @@ internal sealed class RequestComparison(int manyKeys, int rounds, Report report)
 
     private async Task<List<Rates>> Measure(int members, int keys, CancellationToken cancellationToken)
     {
-        await Console.Error.WriteLineAsync($"{members} members, {keys} keys");
+        Console.Error.WriteLine($"{members} members, {keys} keys");
         if (members == 1)
         {
             await using var etcd = await Server.Start(Product.Etcd, cancellationToken, LoadedServer.Quota);

@@ -52,7 +52,7 @@ internal sealed class StreamsBenchmark(bool quick, Report report)
         var rounds = await Repeat(warmups: 2, () => _arrivals.Measure(
             events, () => Concurrently(puts, i => Put(server, PrefixOf(i), cancellationToken), cancellationToken), cancellationToken));
         var rate = Median.Of(rounds, time => events / time.TotalSeconds);
-        await report.Output.WriteLineAsync($"\n### Fan-out to {Grains} grains on {Prefixes} prefixes\n{rate:F0} events/s");
+        report.Output.WriteLine($"\n### Fan-out to {Grains} grains on {Prefixes} prefixes\n{rate:F0} events/s");
     }
 
     private async Task MeasureLatency(EmbeddedServer server, CancellationToken cancellationToken)

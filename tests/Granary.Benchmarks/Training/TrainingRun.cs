@@ -136,7 +136,7 @@ internal static class TrainingRun
     private static async Task Load(string scenario, LoadOptions load, CancellationToken cancellationToken)
     {
         var result = await LoadRun.Run(load, cancellationToken);
-        await Console.Error.WriteLineAsync($"train: {scenario}: {load.Workload}, {load.Clients} in flight, {result.Requests} requests");
+        Console.Error.WriteLine($"train: {scenario}: {load.Workload}, {load.Clients} in flight, {result.Requests} requests");
         if (result.FirstError is { } error)
         {
             throw new InvalidOperationException($"{load.Workload} has failed: {error}");
@@ -175,7 +175,7 @@ internal static class TrainingRun
     {
         using var connection = new Connection(endpoint, credentials);
         await ManyClients.ForEach(Clients, count, (_, number) => UseLease(connection, number, cancellationToken), cancellationToken);
-        await Console.Error.WriteLineAsync($"train: {count} leases, with deletions and deadlines");
+        Console.Error.WriteLine($"train: {count} leases, with deletions and deadlines");
     }
 
     /// <summary>Takes a leased key from grant to revocation. Each call has a deadline, as with etcd's own clients.</summary>

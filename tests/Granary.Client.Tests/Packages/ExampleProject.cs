@@ -7,26 +7,22 @@ internal sealed class ExampleProject : IDisposable
 {
     private static readonly string SharedPackages = Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
 
-    private readonly string _framework;
-
     /// <param name="feed">The source of Granary's packages.</param>
-    /// <param name="framework">The target framework.</param>
     /// <param name="packages">The packages to reference. The example is that of the first.</param>
-    public ExampleProject(PackageFeed feed, string framework, params string[] packages)
+    public ExampleProject(PackageFeed feed, params string[] packages)
     {
-        _framework = framework;
         Write("nuget.config", NuGetConfig(feed.Folder));
         Write("example.csproj", $"""
             <Project Sdk="{SdkFor(packages[0])}">
               <PropertyGroup>
                 <OutputType>Exe</OutputType>
-                <TargetFramework>{framework}</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <Nullable>enable</Nullable>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <TreatWarningsAsErrors>true</TreatWarningsAsErrors>
                 <NuGetAudit>false</NuGetAudit>
-                <!-- Aspire's SDK recommends its CLI, which the examples do not need. -->
-                <NoWarn>$(NoWarn);ASPIRE010</NoWarn>
+                <!-- Aspire fetches its CLI with the SDK's dnx. -->
+                <Path>$(Path){Path.PathSeparator}$(NetCoreRoot)</Path>
               </PropertyGroup>
               <ItemGroup>{string.Concat(packages.Select(static package => $"""<PackageReference Include="{package}" Version="{VersionOf(package)}" />"""))}</ItemGroup>
             </Project>
@@ -75,7 +71,7 @@ internal sealed class ExampleProject : IDisposable
     {
         // The compiler and the runtime are restored to the shared package folder, where the next run finds them.
         var tools = Directory.CreateDirectory(Path.Combine(Folder, "tools")).FullName;
-        Write("tools/tools.csproj", $"""<Project Sdk="Microsoft.NET.Sdk"><PropertyGroup><TargetFramework>{_framework}</TargetFramework><{property}>true</{property}></PropertyGroup></Project>""");
+        Write("tools/tools.csproj", $"""<Project Sdk="Microsoft.NET.Sdk"><PropertyGroup><TargetFramework>net11.0</TargetFramework><{property}>true</{property}></PropertyGroup></Project>""");
         await PackageFeed.Run(Folder, "dotnet", "restore", tools, "--use-current-runtime", "--packages", SharedPackages);
         await PackageFeed.Run(Folder, "dotnet", "publish", "example.csproj", "--use-current-runtime", $"-p:{property}=true", "-p:TrimmerSingleWarn=false", "-o", "published");
         return Path.Combine(Folder, "published", "example");
@@ -83,12 +79,8 @@ internal sealed class ExampleProject : IDisposable
 
     public void Dispose() => Directory.Delete(Folder, recursive: true);
 
-    private static string SdkFor(string package) => package switch
-    {
-        "Granary.Aspire" or "Granary.Orleans.Server" => "Microsoft.NET.Sdk.Web",
-        "Granary.Aspire.Hosting" => $"Aspire.AppHost.Sdk/{VersionOf("Aspire.Hosting")}",
-        _ => "Microsoft.NET.Sdk",
-    };
+    private static string SdkFor(string package) =>
+        package is "Granary.Aspire" or "Granary.Orleans.Server" ? "Microsoft.NET.Sdk.Web" : "Microsoft.NET.Sdk";
 
     private static string VersionOf(string package)
     {

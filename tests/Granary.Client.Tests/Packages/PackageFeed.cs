@@ -11,7 +11,7 @@ public sealed class PackageFeed : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        // Only the full tier has built the libraries for .NET 8. A build within dotnet pack would replace programs that are running.
+        // Only the full tier has built the whole solution. A build within dotnet pack would replace programs that are running.
         if (!Tier.IsFull)
         {
             await Run(Repository.Root, "dotnet", "build", "Actors.sln", "-c", "Release", "-nodeReuse:false");

@@ -23,16 +23,15 @@ public sealed partial class PackageTests
         .Where(static id => id != "granary");
 
     [Fact]
-    public void Every_package_has_a_README_and_XML_docs_for_each_of_its_frameworks()
+    public void Every_package_has_a_README_and_XML_docs()
     {
-        string[] onNet8 = ["Aspire", "Client", "Configuration", "DataProtection", "DistributedLock", "Protos"];
         Assert.All(Libraries, id =>
         {
             var files = FilesOf(id);
             Assert.Contains(files, static file => file.EndsWith(".md", StringComparison.Ordinal));
             var assemblies = files.FindAll(static file => file.EndsWith(".dll", StringComparison.Ordinal));
             var frameworks = assemblies.Select(static file => file.Split('/')[1]).Distinct().Order();
-            Assert.Equal(onNet8.Contains(id["Granary.".Length..]) ? ["net10.0", "net8.0"] : ["net10.0"], frameworks);
+            Assert.Equal(["net11.0"], frameworks);
             Assert.All(assemblies, assembly => Assert.Contains(Path.ChangeExtension(assembly, "xml"), files));
         });
     }
@@ -73,7 +72,7 @@ public sealed partial class PackageTests
         Assert.Empty(DependenciesOf(id).Intersect([PartsPackage, "RocksDB"]));
 
     private IEnumerable<string> ProjectsIn(string id) => FilesOf(id)
-        .Where(static file => file.StartsWith("lib/net10.0/", StringComparison.Ordinal) && Path.GetExtension(file) == ".dll")
+        .Where(static file => file.StartsWith("lib/net11.0/", StringComparison.Ordinal) && Path.GetExtension(file) == ".dll")
         .Select(static file => Path.GetFileNameWithoutExtension(file))
         .Select(static assembly => assembly == "granary" ? "Granary.Server" : assembly);
 

@@ -25,14 +25,13 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     }
 
     [Theory]
-    [InlineData("net10.0", null)]
-    [InlineData("net10.0", "PublishAot")]
-    [InlineData("net8.0", "SelfContained")]
+    [InlineData(null)]
+    [InlineData("PublishAot")]
     [Needs(Need.Etcd, Need.Linker)]
-    public async Task The_example_of_the_client_prints_its_results(string framework, string? publishing)
+    public async Task The_example_of_the_client_prints_its_results(string? publishing)
     {
         Needs.Use(Need.Linker);
-        using var project = new ExampleProject(feed, framework, "Granary.Client");
+        using var project = new ExampleProject(feed, "Granary.Client");
         var program = await (publishing is null ? project.Build() : project.Publish(publishing));
         foreach (var product in Enum.GetValues<Product>())
         {
@@ -47,7 +46,7 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     [Fact]
     public async Task The_example_of_the_test_server_prints_only_its_results()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Testing", "Microsoft.Extensions.TimeProvider.Testing");
+        using var project = new ExampleProject(feed, "Granary.Testing", "Microsoft.Extensions.TimeProvider.Testing");
         using var example = Tool.Start(await project.Build(), []);
         var run = await Tool.End(example, Cancellation);
         Assert.Equal((0, "hello\nTrue"), (run.ExitCode, run.All.Trim()));
@@ -96,7 +95,7 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     public async Task An_Orleans_client_subscribes_without_the_libraries_of_RocksDB()
     {
         using var project = new ExampleProject(
-            feed, "net10.0", "Granary.Orleans.Client", "Granary.Streams.Client", "Microsoft.Orleans.Client");
+            feed, "Granary.Orleans.Client", "Granary.Streams.Client", "Microsoft.Orleans.Client");
         project.Write("example.cs", ProgramsIn("src/Granary.Streams.Client/README.md").First());
         var gateway = $"127.0.0.1:{LoopbackPorts.Take()}";
         project.Edit("127.0.0.1:30000", gateway);
@@ -125,7 +124,7 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     [Fact]
     public async Task The_example_of_the_server_reads_what_it_has_written()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Server");
+        using var project = new ExampleProject(feed, "Granary.Server");
         var address = $"\"http://127.0.0.1:{LoopbackPorts.Take()}\"";
         project.Edit("\"data\" }", $"\"data\", [\"listen-client-urls\"] = {address}, [\"advertise-client-urls\"] = {address} }}");
 
@@ -135,7 +134,7 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     [Fact]
     public async Task The_example_of_the_Orleans_client_writes_through_the_gateway()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client");
+        using var project = new ExampleProject(feed, "Granary.Orleans.Client", "Microsoft.Orleans.Client");
         var gateway = $"127.0.0.1:{LoopbackPorts.Take()}";
         await using var server = await Server.Start(Product.Granary, Cancellation, $"--listen-orleans-url=http://{gateway}");
 
@@ -148,7 +147,7 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
         var pages = Directory.GetFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories).Append("README.md");
         var programs = pages.SelectMany(ProgramsIn).Distinct().ToList();
         Assert.NotEmpty(programs);
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Server", "Granary.Server", "Granary.Testing");
+        using var project = new ExampleProject(feed, "Granary.Orleans.Server", "Granary.Server", "Granary.Testing");
         foreach (var program in programs)
         {
             project.Write("example.cs", program);
@@ -159,7 +158,7 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     [Fact]
     public async Task The_example_of_a_subscription_keeps_its_copy_across_a_kill()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Server");
+        using var project = new ExampleProject(feed, "Granary.Orleans.Server");
         project.Write("example.cs", new ManualPage("dotnet/streams.md").CodeUnder("Explicit subscriptions"));
         var program = await project.Build();
         var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
@@ -188,7 +187,7 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     [Fact]
     public async Task The_first_grain_of_the_README_is_activated_by_its_key()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Server");
+        using var project = new ExampleProject(feed, "Granary.Orleans.Server");
         project.Write("example.cs", ProgramsIn("README.md").Last());
         var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
         await using var application = await StartApplication(project, await project.Build(), address);
@@ -200,7 +199,7 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     [Fact]
     public async Task The_TLS_example_of_the_Orleans_client_connects_only_if_the_system_trusts_the_CA()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client", "Microsoft.Orleans.Connections.Security");
+        using var project = new ExampleProject(feed, "Granary.Orleans.Client", "Microsoft.Orleans.Client", "Microsoft.Orleans.Connections.Security");
         var authority = new Authority(project.Folder, "peers");
         var (member, application) = (authority.Issue("member"), authority.Issue("application"));
         project.Write("usings.cs", "global using System.Security.Cryptography.X509Certificates;");
@@ -233,7 +232,7 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     [Fact]
     public async Task The_configuration_example_of_the_Orleans_providers_selects_all_four()
     {
-        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans", "Microsoft.Orleans.Server");
+        using var project = new ExampleProject(feed, "Granary.Orleans", "Microsoft.Orleans.Server");
         await using var server = await Server.Start(Product.Granary, Cancellation);
         var json = new ManualPage("dotnet/providers.md").CodeUnder("Configuration");
         project.Write("appsettings.json", json.Replace("http://localhost:2379", server.Address, StringComparison.Ordinal));
@@ -279,8 +278,8 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
     [Fact]
     public async Task The_example_of_the_Aspire_app_host_runs_a_server_for_the_example_of_the_Aspire_client()
     {
-        using var appHostProject = new ExampleProject(feed, "net10.0", "Granary.Aspire.Hosting");
-        using var serviceProject = new ExampleProject(feed, "net10.0", "Granary.Aspire");
+        using var appHostProject = new ExampleProject(feed, "Granary.Aspire.Hosting", "Aspire.Hosting.AppHost");
+        using var serviceProject = new ExampleProject(feed, "Granary.Aspire");
         var port = LoopbackPorts.Take();
         appHostProject.Edit("AddGranary(\"store\")", $"AddGranary(\"store\", port: {port})");
         var (appHostProgram, serviceProgram) = (await appHostProject.Build(), await serviceProject.Build());

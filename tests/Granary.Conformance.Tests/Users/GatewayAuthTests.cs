@@ -61,6 +61,6 @@ public sealed class GatewayAuthTests(AuthPair pair) : AuthTest(pair), IClassFixt
         }
 
         using var response = await http.SendAsync(request, Cancellation);
-        return ((int)response.StatusCode, JsonDocument.Parse(await response.Content.ReadAsStringAsync(Cancellation)).RootElement);
+        return ((int)response.StatusCode, JsonElement.Parse(await response.Content.ReadAsStringAsync(Cancellation)));
     }
 }

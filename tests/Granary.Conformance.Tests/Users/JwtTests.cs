@@ -84,12 +84,12 @@ public sealed class JwtTests : IDisposable
         var token = await Token(server, "ann");
         var parts = token.Split('.');
         var payload = Decoded(parts[1]);
-        var (now, revision) = (DateTimeOffset.UtcNow.ToUnixTimeSeconds(), JsonDocument.Parse(payload).RootElement.GetProperty("revision").GetInt64());
+        var (now, revision) = (DateTimeOffset.UtcNow.ToUnixTimeSeconds(), JsonElement.Parse(payload).GetProperty("revision").GetInt64());
         string Claims(string user, long expires) => ForStore($$"""{"username":"{{user}}","revision":{{revision}},"exp":{{expires}}}""");
         string Genuine(string claims) => Signed(method, privateKey, ForStore(claims));
 
         // A named store would reject a token without its ID for that reason alone.
-        string ForStore(string claims) => JsonDocument.Parse(payload).RootElement.TryGetProperty("granary_store", out var store)
+        string ForStore(string claims) => JsonElement.Parse(payload).TryGetProperty("granary_store", out var store)
             ? claims.Insert(1, $"\"granary_store\":{store.GetRawText()},")
             : claims;
 

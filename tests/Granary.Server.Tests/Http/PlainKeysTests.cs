@@ -73,7 +73,7 @@ public sealed class PlainKeysTests : IAsyncLifetime
         var keys = new List<string?>();
         for (var next = "/kv/p/?prefix&limit=2"; next is not null; await Send("PUT", "p/z"))
         {
-            var page = JsonDocument.Parse(await _http.GetStringAsync(next, Cancellation)).RootElement;
+            var page = JsonElement.Parse(await _http.GetStringAsync(next, Cancellation));
             Assert.All(page.GetProperty("items").EnumerateArray(), item => Assert.Equal(value, item.GetProperty("value_base64").GetBytesFromBase64()));
             keys.AddRange(page.GetProperty("items").EnumerateArray().Select(static item => (item.TryGetProperty("key", out var key) ? key : item.GetProperty("key_base64")).GetString()));
             next = page.TryGetProperty("next", out var url) ? url.GetString() : null;
@@ -91,8 +91,8 @@ public sealed class PlainKeysTests : IAsyncLifetime
             await _http.PutAsync($"/kv/{i}", zeros, Cancellation);
         }
 
-        var first = JsonDocument.Parse(await _http.GetStringAsync("/kv/?prefix", Cancellation)).RootElement;
-        var second = JsonDocument.Parse(await _http.GetStringAsync(first.GetProperty("next").GetString(), Cancellation)).RootElement;
+        var first = JsonElement.Parse(await _http.GetStringAsync("/kv/?prefix", Cancellation));
+        var second = JsonElement.Parse(await _http.GetStringAsync(first.GetProperty("next").GetString(), Cancellation));
         Assert.Equal((2, "2"), (first.GetProperty("items").GetArrayLength(), Assert.Single(second.GetProperty("items").EnumerateArray()).GetProperty("key").GetString()));
     }
 
@@ -253,7 +253,7 @@ public sealed class PlainKeysTests : IAsyncLifetime
     [Fact]
     public async Task The_server_accepts_every_parameter_of_the_openapi_document()
     {
-        var operations = JsonDocument.Parse(await _http.GetStringAsync("/openapi.json", Cancellation)).RootElement.GetProperty("paths")
+        var operations = JsonElement.Parse(await _http.GetStringAsync("/openapi.json", Cancellation)).GetProperty("paths")
             .GetProperty("/kv/{key}");
         var parameters =
             (from method in (string[])["get", "put", "delete"]
@@ -273,7 +273,7 @@ public sealed class PlainKeysTests : IAsyncLifetime
     {
         var parser = SseParser.Create(await response.Content.ReadAsStreamAsync(Cancellation));
         var events = parser.EnumerateAsync(Cancellation).Take(count)
-            .Select(item => $"{item.EventType} {JsonDocument.Parse(item.Data).RootElement.GetProperty("key")} {parser.LastEventId}");
+            .Select(item => $"{item.EventType} {JsonElement.Parse(item.Data).GetProperty("key")} {parser.LastEventId}");
         return string.Join(", ", await events.ToListAsync(Cancellation));
     }
 

@@ -27,7 +27,7 @@ internal sealed class PipelineServer : IAsyncDisposable
 
     public ScriptedLeadership Leadership => (ScriptedLeadership)Services.GetRequiredService<ILeadership>();
 
-    public IEnumerable<JsonElement> AuditEntries => File.ReadAllLines(_auditLog).Select(static line => JsonDocument.Parse(line).RootElement);
+    public IEnumerable<JsonElement> AuditEntries => File.ReadAllLines(_auditLog).Select(static line => JsonElement.Parse(line));
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -68,7 +68,7 @@ internal sealed class PipelineServer : IAsyncDisposable
                 }
 
                 var json = JsonFormatter.Default.Format(request);
-                var response = JsonDocument.Parse(await (adapter == Adapter.Json ? Post(json, headers) : OverWebSocket(json, headers))).RootElement;
+                var response = JsonElement.Parse(await (adapter == Adapter.Json ? Post(json, headers) : OverWebSocket(json, headers)));
                 return response.TryGetProperty("code", out var code) ? ((StatusCode)code.GetInt32(), response.GetProperty("message").GetString()!) : (StatusCode.OK, "");
             }
 

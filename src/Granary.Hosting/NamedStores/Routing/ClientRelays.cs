@@ -153,7 +153,7 @@ internal sealed class ClientRelays(StoreEnvironment environment)
         {
             var response = await Catalog.Probe(target.Host, probe);
             FindBroken(target, response).ForEach(static connection => connection.Abort());
-            await Task.WhenAny(closing, Task.Delay(_electionTimeout / ProbesPerElectionTimeout));
+            await closing.WaitAsync(_electionTimeout / ProbesPerElectionTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

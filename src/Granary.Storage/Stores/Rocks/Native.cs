@@ -12,7 +12,11 @@ internal static unsafe partial class Native
 {
     private const string Library = "rocksdb";
 
-    static Native() => NativeLibrary.SetDllImportResolver(typeof(Native).Assembly, Find);
+    static Native()
+    {
+        SystemLibraries.ShareCppLibrary();
+        NativeLibrary.SetDllImportResolver(typeof(Native).Assembly, Find);
+    }
 
     // The package has a second build for musl. It comes first there: with a compatibility package, the build for glibc loads and then
     // crashes on a missing symbol.
