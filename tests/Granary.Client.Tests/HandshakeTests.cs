@@ -73,6 +73,23 @@ public sealed class HandshakeTests
                     .AnyAsync(Cancellation)));
     }
 
+    [Fact]
+    public async Task A_last_attempt_that_times_out_still_names_the_earlier_cause()
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        await using var client = new GranaryClient(
+            new GranaryClientOptions { Endpoints = { $"http://{listener.LocalEndpoint}" }, CallTimeout = TimeSpan.FromSeconds(10) });
+
+        // Only the first connection is accepted.
+        var reading = client.GetAsync("key", Cancellation);
+        using var socket = await listener.AcceptSocketAsync(Cancellation);
+        socket.Shutdown(SocketShutdown.Send);
+
+        var failure = await Assert.ThrowsAsync<GranaryException>(() => reading);
+        Assert.Contains("check the endpoint's scheme", failure.Message);
+    }
+
     private static GranaryClient Connect(TcpListener faulty, string healthy) => new(new GranaryClientOptions
     {
         Endpoints = { $"http://{faulty.LocalEndpoint}", healthy },

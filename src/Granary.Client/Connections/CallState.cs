@@ -7,6 +7,7 @@ internal sealed class CallState(CallKind kind, TimeSpan timeout, TimeProvider ti
 {
     private readonly long _start = time.GetTimestamp();
     private bool _mayBeApplied;
+    private string? _lastCause;
 
     public TimeSpan Timeout => timeout;
 
@@ -34,6 +35,18 @@ internal sealed class CallState(CallKind kind, TimeSpan timeout, TimeProvider ti
     public void Record(RpcException failure, bool mayBeApplied)
     {
         _mayBeApplied |= mayBeApplied;
+
+        // The last attempt has little time, and its timeout must not hide why the others failed.
+        if (!UnaryCalls.TimedOutUnsent(failure))
+        {
+            _lastCause = failure.Status.Detail;
+        }
+        else if (_lastCause is not null)
+        {
+            var (code, detail, cause) = (failure.StatusCode, failure.Status.Detail, failure.Status.DebugException);
+            failure = new RpcException(new Status(code, $"{detail} An earlier attempt failed: {_lastCause}", cause));
+        }
+
         LastFailure = Failures.Exception(failure, mayHaveHappened: kind != CallKind.Read && _mayBeApplied);
     }
 
