@@ -29,14 +29,10 @@ internal sealed class Keyspace(GrainRouter router, ReadBarrier barrier, LeaderWr
         return response;
     }
 
-    /// <summary>The keys that are attached to a lease.</summary>
-    public async Task<IReadOnlyList<ByteString>> AttachedKeys(
-        long lease, Caller caller, RequestDeadline deadline, ResponseReservation reservation)
-    {
-        await barrier.Pass(deadline);
-        var first = KeyRange.All.Start;
-        return await Scan(first, reader => reader.AttachedKeys(lease, caller, reservation, deadline.Token), reservation, deadline);
-    }
+    /// <summary>The keys that are attached to a lease in the local replica.</summary>
+    public ValueTask<IReadOnlyList<ByteString>> AttachedKeys(
+        long lease, Caller caller, RequestDeadline deadline, ResponseReservation reservation) =>
+        Scan(KeyRange.All.Start, reader => reader.AttachedKeys(lease, caller, reservation, deadline.Token), reservation, deadline);
 
     public Task<PutResponse> Put(PutRequest request, Caller caller, RequestDeadline deadline)
     {

@@ -7,7 +7,9 @@ using Granary.Grains.Leases;
 using Granary.Mvcc;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Evaluation;
 using Granary.Protos;
+using Granary.Storage.Replicas;
 using Grpc.Core;
 
 namespace Granary.Api.Services;
@@ -17,6 +19,7 @@ internal sealed class LeaseService(
     Callers callers,
     GrainRouter router,
     Keyspace keyspace,
+    Replica replica,
     ReadBarrier barrier,
     LeaderWrites writes,
     ExactlyOnceWrites exactlyOnce,
@@ -66,6 +69,13 @@ internal sealed class LeaseService(
         var response = await calls.Call(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, deadline.Token), deadline);
         if (reservation is not null && response.TTL >= 0)
         {
+            // The leader has just confirmed its revision, which saves a second round trip. But permissions change without a revision.
+            var local = replica.State;
+            if (local.Revision < response.Header.Revision || !Access.Of(local.Auth, caller).IsFree)
+            {
+                await barrier.Pass(deadline);
+            }
+
             response.Keys.AddRange(await keyspace.AttachedKeys(request.ID, caller, deadline, reservation));
         }
 
