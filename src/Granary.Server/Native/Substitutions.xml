@@ -2,8 +2,8 @@
   <!-- The service container rejects every open generic service over a value type, because its code might be missing.
        Orleans resolves codecs that way, and Roots.xml keeps their code. -->
   <assembly fullname="Microsoft.Extensions.DependencyInjection">
-    <type fullname="Microsoft.Extensions.DependencyInjection.ServiceProvider">
-      <method signature="System.Boolean get_VerifyAotCompatibility()" body="stub" value="false" />
+    <type fullname="Microsoft.Extensions.DependencyInjection.ServiceLookup.CallSiteFactory">
+      <method signature="System.Void VerifyOpenGenericAotCompatibility(System.Type,System.Type[])" body="stub" />
     </type>
   </assembly>
   <!-- Only a browser's debugger requests this source map, which would be a tenth of the program. -->
