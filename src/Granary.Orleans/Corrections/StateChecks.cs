@@ -2,6 +2,7 @@ using System.Reflection;
 using Granary.Client;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans;
@@ -10,11 +11,11 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Corrections;
 
-/// <summary>Responds to the console's requests whether a value is readable as a grain's state.</summary>
+/// <summary>Responds to the console's requests whether a value can be a grain's state.</summary>
 /// <remarks>It changes no state. The console writes that itself, so its user's permissions apply.</remarks>
 internal sealed partial class StateChecks(
     IGranaryClient client, IOptions<ClusterOptions> cluster, StoredStates states, DeclaredStates declared, IEnumerable<StateIndex> indexes,
-    ILogger<StateChecks> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    IServiceProvider services, ILogger<StateChecks> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(3);
 
@@ -66,8 +67,13 @@ internal sealed partial class StateChecks(
     // A silo that does not know the state's type leaves the request to the others. The first response counts.
     private async Task Respond(KeyValue request, CancellationToken cancellationToken)
     {
-        if (request.Key.ToString()[Requests.Length..].Split('/', 2) is not [var id, var path]
-            || states.Parse(GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + path) is not { } address
+        if (request.Key.ToString()[Requests.Length..].Split('/', 2) is not [var id, var path])
+        {
+            return;
+        }
+
+        Bytes key = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + path;
+        if (states.Parse(key) is not { } address
             || Array.Find(declared.Of(address.Grain), one => one.Storage == address.Storage.Name && one.Name == address.StateName)
                 is not { } state)
         {
@@ -75,14 +81,17 @@ internal sealed partial class StateChecks(
         }
 
         var response = $"{_prefix}responses/{id}";
+        var objection = await ObjectionTo(request, key, address.Storage, state.Type, cancellationToken);
         await client.Txn().If(When.Exists(request.Key), When.IsMissing(response))
-            .Then(Op.Put(response, ObjectionTo(request, address.Storage, state.Type), new PutOptions { LeaseId = request.LeaseId }))
+            .Then(Op.Put(response, objection, new PutOptions { LeaseId = request.LeaseId }))
             .CommitAsync(cancellationToken);
     }
 
     // Empty if there is none.
-    private string ObjectionTo(KeyValue request, GranaryGrainStorage storage, Type type)
+    private async Task<string> ObjectionTo(
+        KeyValue request, Bytes key, GranaryGrainStorage storage, Type type, CancellationToken cancellationToken)
     {
+        List<(StateIndex Index, string Value)> unique = [];
         try
         {
             var deserialize = typeof(GranaryGrainStorage).GetMethod(nameof(GranaryGrainStorage.Deserialize))!.MakeGenericMethod(type);
@@ -93,14 +102,23 @@ internal sealed partial class StateChecks(
 
             foreach (var index in indexes.Where(index => index.MayCover(type)))
             {
-                _ = index.ValuesOf(state);
+                unique.AddRange(index.ValuesOf(state).Keys.Where(index.IsExclusive).Select(value => (index, value)));
             }
-
-            return "";
         }
         catch (Exception exception) when (exception is not OutOfMemoryException)
         {
             return $"The application cannot use this value as {type.Name}: {exception.Message} Correct the value.";
         }
+
+        // The holder is not named, because the console's user may lack the permission to read it.
+        foreach (var (index, value) in unique)
+        {
+            if (await services.GetRequiredService<IndexEntries>().FindOtherHolder(index, value, key, cancellationToken) is not null)
+            {
+                return $"The unique {index} has this value already. Search the index for the other state, and change one of them.";
+            }
+        }
+
+        return "";
     }
 }

@@ -62,6 +62,26 @@ public abstract class ForeignWriterTests(BothServers servers, Product product) :
         Assert.DoesNotContain(await AllKeys(), key => key.Contains("/duplicates/", StringComparison.Ordinal));
     }
 
+    [Theory]
+    [InlineData("a", "b", "has this value already")]
+    [InlineData("a", "a", null)]
+    [InlineData("a", "free", null)]
+    public async Task The_console_may_not_give_a_state_the_unique_value_of_another(string key, string email, string? objection)
+    {
+        var service = _cluster.IndexPrefix.Replace("indexes/", "", StringComparison.Ordinal);
+        var request = _cluster.KeyOf(key).Replace($"{service}storage/", $"{service}checks/requests/1/", StringComparison.Ordinal);
+
+        await _cluster.Store.PutAsync(request, $$"""{"Email":"{{email}}"}""", cancellationToken: Cancellation);
+
+        KeyValue? response = null;
+        await Eventually.Holds(
+            "a silo responds",
+            async () => (response = await _cluster.Store.GetAsync($"{service}checks/responses/1", Cancellation)) is not null,
+            Generous,
+            Cancellation);
+        Assert.Matches(objection ?? "^$", response!.Value.ToString());
+    }
+
     [Fact]
     public async Task An_unreadable_state_is_named_by_queries_and_claims_until_it_is_replaced()
     {
