@@ -1,6 +1,6 @@
 namespace Granary.Console.Tests;
 
-/// <summary>The shop of the samples, in its own process, on a separate store.</summary>
+/// <summary>The shop of the samples, in its own process.</summary>
 internal sealed class Shop : IAsyncDisposable
 {
     public const string Provider = "orleans/shop/queues/granary-queues/";
@@ -9,30 +9,32 @@ internal sealed class Shop : IAsyncDisposable
     private readonly HttpClient _http = new() { BaseAddress = new Uri($"http://127.0.0.1:{LoopbackPorts.Take()}") };
     private readonly Daemon _process;
 
-    private Shop(Server store, TimeSpan retryTime, int siloPort)
+    private Shop(int siloPort, params string[] settings)
     {
         var folder = Path.Combine(Repository.Root, "samples", "Shop");
         var output = Path.GetRelativePath(Path.Combine(Repository.Root, "tests", "Granary.Console.Tests"), AppContext.BaseDirectory);
-        string[] settings =
+        string[] common =
         [
-            $"--urls={_http.BaseAddress}", $"--contentRoot={folder}", $"--ConnectionStrings:granary={store.Address}",
-            "--Orleans:Name=shop-0", "--Orleans:Endpoints:AdvertisedIPAddress=127.0.0.1", "--Orleans:Endpoints:GatewayPort=0",
-            $"--Orleans:Endpoints:SiloPort={siloPort}", "--Orleans:Streaming:granary-queues:ProviderType=Granary",
-            $"--Orleans:Streaming:granary-queues:RetryTime={retryTime}",
+            $"--urls={_http.BaseAddress}", $"--contentRoot={folder}", "--Orleans:Endpoints:AdvertisedIPAddress=127.0.0.1",
+            "--Orleans:Endpoints:GatewayPort=0", $"--Orleans:Endpoints:SiloPort={siloPort}",
         ];
-        _process = new Daemon(Tool.Start("dotnet", [Path.Combine(folder, output, "Shop.dll"), .. settings]));
+        _process = new Daemon(Tool.Start("dotnet", [Path.Combine(folder, output, "Shop.dll"), .. common, .. settings]));
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    /// <summary>Starts a shop that sells tea.</summary>
+    /// <summary>Starts a shop on a separate store, and waits until it sells tea.</summary>
     public static async Task<Shop> Start(Server store, TimeSpan retryTime, int? siloPort = null)
     {
-        var shop = new Shop(store, retryTime, siloPort ?? LoopbackPorts.Take());
+        var shop = new Shop(
+            siloPort ?? LoopbackPorts.Take(),
+            $"--ConnectionStrings:granary={store.Address}",
+            "--Orleans:Name=shop-0",
+            "--Orleans:Streaming:granary-queues:ProviderType=Granary",
+            $"--Orleans:Streaming:granary-queues:RetryTime={retryTime}");
         try
         {
-            await Eventually.Holds("the shop listens", () => Task.FromResult(shop.IsListening()), Extended, Cancellation);
-            (await shop._http.PutAsync("/prices/tea/250", content: null, Cancellation)).EnsureSuccessStatusCode();
+            await shop.SellTea();
             return shop;
         }
         catch
@@ -40,6 +42,23 @@ internal sealed class Shop : IAsyncDisposable
             await shop.DisposeAsync();
             throw;
         }
+    }
+
+    /// <summary>Starts one of the instances that replicate their store, without waiting for it.</summary>
+    public static Shop StartMember(int index, string home, string clientUrl, string[] peerUrls) => new(
+        LoopbackPorts.Take(),
+        $"--Orleans:Name=shop-{index}",
+        $"--Granary:Name=shop-{index}",
+        $"--Granary:DataDir={Path.Combine(home, $"shop-{index}")}",
+        $"--Granary:ListenClientUrls={clientUrl}",
+        $"--Granary:ListenPeerUrls={peerUrls[index]}",
+        $"--Granary:InitialCluster={string.Join(',', peerUrls.Select(static (url, member) => $"shop-{member}={url}"))}");
+
+    /// <summary>Waits until the shop listens, and sets the price of tea.</summary>
+    public async Task SellTea()
+    {
+        await Eventually.Holds("the shop listens", () => Task.FromResult(IsListening()), Extended, Cancellation);
+        (await _http.PutAsync("/prices/tea/250", content: null, Cancellation)).EnsureSuccessStatusCode();
     }
 
     public async Task Post(string path) => (await _http.PostAsync(path, content: null, Cancellation)).EnsureSuccessStatusCode();
