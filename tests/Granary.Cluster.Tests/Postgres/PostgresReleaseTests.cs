@@ -14,6 +14,9 @@ public sealed class PostgresReleaseTests : PostgresTest
             (await Tool.Granary(
                 Cancellation, "limit", "set", "--prefix", "a", "--max-keys", "7", "--endpoints", server.Endpoint)).ExitCode);
         await server.Stop(Cancellation);
+
+        // The manual's step before going back to that release.
+        File.Delete(Path.Combine(server.DataDirectory, ".gitignore"));
         server.Program = await Releases.Program(Releases.BeforeClusterVersions, Cancellation);
         Assert.Contains("format 6", (await server.StartExpectingRefusal(Cancellation)).Said, StringComparison.Ordinal);
 
