@@ -53,8 +53,10 @@ internal static class ConnectionFailure
                     return Unresponsive;
                 case SocketException unreachable:
                     return $"the server cannot be reached: {unreachable.Message}";
-                case AuthenticationException noTls:
-                    return $"the TLS handshake failed: {noTls.Message} If the server does not use TLS, write http://HOST:PORT";
+
+                // .NET wraps what the validation of a certificate throws.
+                case AuthenticationException noTls when noTls.GetBaseException() is not SettingsException and var innermost:
+                    return $"the TLS handshake failed: {innermost.Message} If the server does not use TLS, write http://HOST:PORT";
             }
         }
 
