@@ -22,7 +22,8 @@ public sealed class CertificateClientTests : IDisposable
         const { Etcd3 } = require('etcd3');
         const [url, ca, cert, key, password] = process.argv.slice(1);
         const options = {
-          hosts: url,
+          // Node.js refuses an IP address as the server's name, and the client would send it.
+          hosts: url.replace('127.0.0.1', 'localhost'),
           credentials: { rootCertificate: fs.readFileSync(ca), certChain: fs.readFileSync(cert), privateKey: fs.readFileSync(key) },
         };
         if (password) options.auth = { username: 'ann', password };
@@ -172,7 +173,8 @@ public sealed class CertificateClientTests : IDisposable
         var (server, address) = await Secured.Start(
             product,
             _authority,
-            [.. isCertificateAsked ? (string[])["--client-cert-auth", "--trusted-ca-file", _authority.CertificateFile] : [], "--bcrypt-cost=4"]);
+            [.. isCertificateAsked ? (string[])["--client-cert-auth", "--trusted-ca-file", _authority.CertificateFile] : [], "--bcrypt-cost=4"],
+            _authority.Issue("server", host: "localhost"));
         foreach (var command in SetUp)
         {
             var run = await Tool.Etcdctl(address, _authority, _ann, Cancellation, command.Split(' '));
