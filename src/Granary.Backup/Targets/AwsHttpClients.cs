@@ -40,7 +40,8 @@ public sealed class AwsHttpClients : HttpClientFactory
             {
                 response = await base.SendAsync(request, timeout.Token);
                 var query = request.RequestUri!.Query;
-                if (response.IsSuccessStatusCode && request.Method == HttpMethod.Get && query.Length == 0)
+                var isListing = query.Contains("list-type=") || query.Contains("uploads");
+                if (response.IsSuccessStatusCode && request.Method == HttpMethod.Get && !isListing)
                 {
                     return response;
                 }
