@@ -75,7 +75,9 @@ public sealed partial class PackageTests(PackageFeed feed) : IClassFixture<Packa
             using var http = new HttpClient();
             foreach (var count in (string[])["1", "2"])
             {
-                await using var app = new RunningExample($"{project}/bin/built/Visits", [$"--urls={url}", $"--contentRoot={project}"]);
+                // The manual's dotnet run takes this environment from the launch profile.
+                string[] arguments = [$"--urls={url}", $"--contentRoot={project}", "--environment=Development"];
+                await using var app = new RunningExample($"{project}/bin/built/Visits", arguments);
                 var store = (await app.AwaitLine("serving client requests on ")).Split(' ')[^1];
                 await app.AwaitLine("Application started");
                 using var response = await http.PostAsync($"{url}/home", content: null, Cancellation);
