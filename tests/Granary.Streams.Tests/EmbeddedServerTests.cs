@@ -107,7 +107,7 @@ public sealed class EmbeddedServerTests
             await using var host = await Start(
                 silo => silo.AddGranaryDurableSubscriptions(static options => options.CheckpointInterval = Extended)
                     .Services.AddSingleton<Func<string, Script>>(_ => script),
-                directory.FullName);
+                Path.Combine(directory.FullName, "data"));
             foreach (var key in keys)
             {
                 await host.Services.GetRequiredService<IGranaryClient>().PutAsync(key, "", cancellationToken: Cancellation);

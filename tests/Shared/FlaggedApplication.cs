@@ -16,8 +16,12 @@ internal static class FlaggedApplication
     /// <param name="configure">Adds to the silo.</param>
     public static IHost Build(IEnumerable<string> flags, Action<ISiloBuilder> configure)
     {
-        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
-        builder.Configuration.AddCommandLine([.. flags.Select(InSection), $"--Orleans:ServiceId={Id}", $"--Orleans:ClusterId={Id}"]);
+        var settings = new ConfigurationManager();
+        settings.AddCommandLine([.. flags.Select(InSection), $"--Orleans:ServiceId={Id}", $"--Orleans:ClusterId={Id}"]);
+
+        // An application refuses an empty start beside the unused store of another one with its content root.
+        var contentRoot = settings["Granary:data-dir"] is { } data ? Directory.CreateDirectory($"{data}.application").FullName : null;
+        var builder = Host.CreateEmptyApplicationBuilder(new() { Configuration = settings, ContentRootPath = contentRoot });
         builder.Configuration["Orleans:Name"] = builder.Configuration["Granary:name"];
         builder.Logging.AddSimpleConsole().SetMinimumLevel(LogLevel.Warning);
         builder.UseOrleans(silo => configure(silo.UseGranary()));
