@@ -61,7 +61,7 @@ public sealed class OperatorTests
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_killed_member_is_declared_dead_and_a_paused_one_is_reported_as_missing(ClusterEngine engine)
+    public async Task A_killed_member_is_missing_until_it_returns_and_so_is_a_paused_one(ClusterEngine engine)
     {
         await using var group = await MemberGroup.Start(EntryPoint.Program, engine, size: 3, Cancellation);
         var leader = await group.AwaitLeader(Generous, Cancellation);
@@ -71,6 +71,7 @@ public sealed class OperatorTests
 
         await follower.Kill(Cancellation);
         Assert.Equal([follower.MemberName], (await List(leader)).MissingMembers);
+        await follower.StartAgain(Cancellation);
         await NoneIsMissing();
 
         Signals.Send(other.ProcessId, Signals.StandStill);
