@@ -30,7 +30,7 @@ public sealed class RunningSample : IAsyncLifetime
         builder.AddGranary("missing", program: Path.Combine(_directory, "granary"));
 
         // Aspire starts the service with dotnet run, which has telemetry and an update check of its own.
-        builder.CreateResourceBuilder<ProjectResource>("service")
+        builder.CreateResourceBuilder<IResourceWithEnvironment>("service")
             .WithEnvironment("DOTNET_CLI_TELEMETRY_OPTOUT", "1")
             .WithEnvironment("DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE", "true")
             .WithEnvironment("Logging__LogLevel__Default", "Warning");
