@@ -36,6 +36,7 @@ internal sealed class QueueModel
     private readonly HashSet<Guid> _vanished = [];
     private IGrainContextAccessor? _turns;
     private int _lastNumber;
+    private string? _lastRefusal;
     private volatile bool _isRepaired;
 
     public QueueModel(QueueCluster cluster, Random random)
@@ -226,6 +227,7 @@ internal sealed class QueueModel
         }
         catch (GranaryException exception) when (exception.StatusCode == StatusCode.ResourceExhausted || exception.MayHaveHappened)
         {
+            _lastRefusal = exception.Message;
             return false;
         }
 
@@ -265,7 +267,7 @@ internal sealed class QueueModel
     // The deadline is shorter than the timeout of a call to a subscriber that does not respond.
     private async Task CheckHealthyStreams()
     {
-        Assert.True(await TryPublishToHealthyStreams(), "A healthy stream was refused.");
+        Assert.True(await TryPublishToHealthyStreams(), $"A healthy stream was refused: {_lastRefusal}");
         await Eventually.Holds("healthy streams flow", Flow, TimeSpan.FromSeconds(20), Cancellation);
 
         Task<bool> Flow() => Task.FromResult(Healthy.All(reader => _cluster.ReceivedBy(reader).Contains(ExpectedOf(reader).Last())));
