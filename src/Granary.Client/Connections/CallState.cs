@@ -7,7 +7,7 @@ internal sealed class CallState(CallKind kind, TimeSpan timeout, TimeProvider ti
 {
     private readonly long _start = time.GetTimestamp();
     private bool _mayBeApplied;
-    private string? _lastCause;
+    private string? _rejection;
 
     public TimeSpan Timeout => timeout;
 
@@ -36,15 +36,15 @@ internal sealed class CallState(CallKind kind, TimeSpan timeout, TimeProvider ti
     {
         _mayBeApplied |= mayBeApplied;
 
-        // The last attempt has little time, and its timeout must not hide why the others failed.
-        if (!UnaryCalls.TimedOutUnsent(failure))
+        // A rejected handshake points to a wrong setting. The next attempt may end in a reset or a timeout, which must not hide that.
+        if (Failures.IsRejectedHandshake(failure.Status.DebugException))
         {
-            _lastCause = failure.Status.Detail;
+            _rejection = failure.Status.Detail;
         }
-        else if (_lastCause is not null)
+        else if (_rejection is not null && (Failures.IsTransportFailure(failure) || failure.StatusCode == StatusCode.DeadlineExceeded))
         {
             var (code, detail, cause) = (failure.StatusCode, failure.Status.Detail, failure.Status.DebugException);
-            failure = new RpcException(new Status(code, $"{detail} An earlier attempt failed: {_lastCause}", cause));
+            failure = new RpcException(new Status(code, $"{detail} An earlier attempt failed: {_rejection}", cause));
         }
 
         LastFailure = Failures.Exception(failure, mayHaveHappened: kind != CallKind.Read && _mayBeApplied);

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using System.Security.Authentication;
 using Grpc.Core;
 
 namespace Granary.Client.Connections;
@@ -25,12 +26,13 @@ internal static class Failures
 
         // .NET asks a new socket for its peer's address, which fails after a reset. Errors of reads and writes come wrapped instead.
         SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.NotConnected } => true,
-
-        // The connection ended before .NET could assign a request to it. Only the library's text identifies this case.
-        HttpRequestException { InnerException: null, Message: var text } =>
-            text.EndsWith("did not complete the HTTP/2 handshake.", StringComparison.Ordinal),
-        var other => IsConnectTimeout(other) || HandshakeFailure(other) is not null,
+        var other => IsConnectTimeout(other) || HandshakeFailure(other) is not null || EndedUnused(other),
     };
+
+    /// <summary>Whether the server has accepted the connection, and then TLS or HTTP/2 could not start on it.</summary>
+    public static bool IsRejectedHandshake(Exception? exception) => exception is not null
+        && (exception is AuthenticationException or Http2HandshakeException { InnerException: not TimeoutException }
+            || IsNotHttp2(exception) || EndedUnused(exception) || IsRejectedHandshake(exception.InnerException));
 
     /// <summary>Whether connecting timed out. No other failure has this form, because calls themselves end by their deadlines.</summary>
     public static bool IsConnectTimeout(Exception? exception) =>
@@ -50,8 +52,7 @@ internal static class Failures
             }
         }
 
-        // A TLS port responds to plaintext in HTTP/1.
-        return HandshakeFailure(failure) is null && failure.GetBaseException() is not HttpProtocolException { ErrorCode: ProtocolError }
+        return HandshakeFailure(failure) is null && !IsNotHttp2(failure.GetBaseException()) && !EndedUnused(failure)
             ? text
             : $"{text} If that persists, check the endpoint's scheme, and whether the server accepts the client's certificate. " +
                 "A cluster with a secret needs it here too: Secret in the connection string, or Granary:Secret in an Orleans application.";
@@ -90,6 +91,13 @@ internal static class Failures
         HttpRequestException or IOException or SocketException => true,
         _ => IsConnectTimeout(exception),
     };
+
+    // A TLS port responds to plaintext in HTTP/1.
+    private static bool IsNotHttp2(Exception exception) => exception is HttpProtocolException { ErrorCode: ProtocolError };
+
+    // The connection ended before .NET could assign a request to it. Only the library's text identifies this case.
+    private static bool EndedUnused(Exception? exception) => exception is HttpRequestException { InnerException: null, Message: var text }
+        && text.EndsWith("did not complete the HTTP/2 handshake.", StringComparison.Ordinal);
 
     private static Http2HandshakeException? HandshakeFailure(Exception? exception) =>
         exception is null ? null : exception as Http2HandshakeException ?? HandshakeFailure(exception.InnerException);

@@ -10,7 +10,6 @@ namespace Granary.Client.Connections;
 internal sealed class UnaryCalls(Endpoints all, Connection connection)
 {
     private const string ConnectTimedOut = "Timed out connecting to the server.";
-    private const string DeadlineExpired = "The deadline expired before the request was sent.";
 
     // On a slow link, a larger request can delay a probe.
     private const int UploadBytes = 128 << 10;
@@ -28,7 +27,7 @@ internal sealed class UnaryCalls(Endpoints all, Connection connection)
         all.ThrowIfClosed();
         if (timeout <= TimeSpan.Zero)
         {
-            throw NotSent(DeadlineExpired);
+            throw NotSent("The deadline expired before the request was sent.");
         }
 
         var outgoing = new OutgoingRequest(request);
@@ -78,9 +77,6 @@ internal sealed class UnaryCalls(Endpoints all, Connection connection)
         using var call = connection.Invoker.AsyncUnaryCall(UnaryMethods.Range.Grpc, host: null, options, new OutgoingRequest(request));
         await call.ResponseAsync.ConfigureAwait(false);
     }
-
-    /// <summary>Whether an attempt ran out of time before it was sent, which says little about the server.</summary>
-    public static bool TimedOutUnsent(RpcException failure) => failure.Status.Detail is ConnectTimedOut or DeadlineExpired;
 
     /// <summary>Restates the failure of an attempt with its cause, in a form that shows whether the request was sent.</summary>
     internal static RpcException Explain(RpcException failure, OutgoingRequest outgoing, string? endReason, TimeSpan timeout, bool isEnded)
