@@ -55,8 +55,9 @@ internal static class ConnectionFailure
                     return $"the server cannot be reached: {unreachable.Message}";
 
                 // .NET wraps what the validation of a certificate throws.
-                case AuthenticationException noTls when noTls.GetBaseException() is not SettingsException and var innermost:
-                    return $"the TLS handshake failed: {innermost.Message} If the server does not use TLS, write http://HOST:PORT";
+                case AuthenticationException noTls when noTls.GetBaseException() is not SettingsException:
+                    var message = noTls.GetBaseException().Message;
+                    return $"the TLS handshake failed: {message} If the server does not use TLS, write http://HOST:PORT";
             }
         }
 

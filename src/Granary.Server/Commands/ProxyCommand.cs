@@ -92,7 +92,9 @@ internal static class ProxyCommand
             var hint = socket.Connected ? " It must be the client port of a member with this secret" : "";
             socket.Dispose();
             cancellationToken.ThrowIfCancellationRequested();
-            var reason = exception is OperationCanceledException ? "It does not respond" : exception.GetBaseException().Message.TrimEnd('.');
+            var reason = exception is OperationCanceledException
+                ? "It does not respond"
+                : exception.GetBaseException().Message.TrimEnd('.');
             throw new SettingsException($"cannot connect to {member.Authority}: {reason}.{hint}");
         }
     }

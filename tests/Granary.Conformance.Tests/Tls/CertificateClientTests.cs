@@ -170,11 +170,9 @@ public sealed class CertificateClientTests : IDisposable
     /// <summary>Starts a server with authentication enabled, on which ann may use mine/.</summary>
     private async Task<(Server Server, string Address)> Start(Product product, bool isCertificateAsked)
     {
+        string[] flags = isCertificateAsked ? ["--client-cert-auth", "--trusted-ca-file", _authority.CertificateFile] : [];
         var (server, address) = await Secured.Start(
-            product,
-            _authority,
-            [.. isCertificateAsked ? (string[])["--client-cert-auth", "--trusted-ca-file", _authority.CertificateFile] : [], "--bcrypt-cost=4"],
-            _authority.Issue("server", host: "localhost"));
+            product, _authority, [.. flags, "--bcrypt-cost=4"], _authority.Issue("server", host: "localhost"));
         foreach (var command in SetUp)
         {
             var run = await Tool.Etcdctl(address, _authority, _ann, Cancellation, command.Split(' '));
