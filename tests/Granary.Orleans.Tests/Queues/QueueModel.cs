@@ -19,6 +19,10 @@ internal sealed class QueueModel
 {
     private const int Chains = 6;
     private const int MaxSilos = 3;
+
+    // Beside a failing stream, the others share half of the limit. That must hold two items of each healthy stream, because a producer's
+    // last measurement may still count the previous one.
+    private const int MaxBacklogBytes = 40_000;
     private const string Failing = "failing";
     private const string Forgetful = "forgetful";
     private const string Watched = "watched";
@@ -46,7 +50,7 @@ internal sealed class QueueModel
         cluster.Options = static queues =>
         {
             queues.QueueCount = 2;
-            queues.MaxBacklogBytes = 12_000;
+            queues.MaxBacklogBytes = MaxBacklogBytes;
             queues.RetryTime = RetryTime;
         };
         cluster.OnItem = (reader, item) => _handlers.TryGetValue(reader, out var handler) ? handler(item) : Task.CompletedTask;
