@@ -84,7 +84,6 @@ spec:
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
             - name: Granary__Name
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - { name: Orleans__Name, value: "$(Granary__Name)" }
             - { name: Granary__DataDir, value: "/data" }
             - { name: Granary__ListenClientUrls, value: "http://[::]:2379" }
             - { name: Granary__AdvertiseClientUrls, value: "http://$(Granary__Name).shop-peers:2379" }

@@ -9,6 +9,7 @@ using Granary.Orleans.Server.Relay;
 using Granary.Orleans.Server.Silos;
 using Granary.Orleans.Server.Stores;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Orleans.Configuration;
 using Orleans.Providers;
 using Orleans.Storage;
 
@@ -49,6 +50,7 @@ public static class GranarySiloExtensions
         services.AddSingleton(Deployment.SecretOf);
         ApplicationStore.AddTo(services);
         AddProviders(silo);
+        services.AddOptions<SiloOptions>().Configure<Deployment>(NameAfterInstance);
         SiloEndpoints.AddTo(services);
         SiloAdmission.AddTo(services);
         ServiceIdCheck.AddTo(services);
@@ -67,6 +69,15 @@ public static class GranarySiloExtensions
         RelayComposition.AddTo(services);
         ReplicaDelivery.AddTo(services);
         return silo;
+    }
+
+    // Orleans gives a silo that has no name a random one, which does not show an operator its instance.
+    private static void NameAfterInstance(SiloOptions silo, Deployment deployment)
+    {
+        if (deployment.InstanceName is { } name)
+        {
+            silo.SiloName ??= name;
+        }
     }
 
     // One that is registered later replaces these.

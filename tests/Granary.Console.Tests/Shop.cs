@@ -47,7 +47,6 @@ internal sealed class Shop : IAsyncDisposable
     /// <summary>Starts one of the instances that replicate their store, without waiting for it.</summary>
     public static Shop StartMember(int index, string home, string clientUrl, string[] peerUrls) => new(
         LoopbackPorts.Take(),
-        $"--Orleans:Name=shop-{index}",
         $"--Granary:Name=shop-{index}",
         $"--Granary:DataDir={Path.Combine(home, $"shop-{index}")}",
         $"--Granary:ListenClientUrls={clientUrl}",

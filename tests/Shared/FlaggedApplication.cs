@@ -22,7 +22,6 @@ internal static class FlaggedApplication
         // An application refuses an empty start beside the unused store of another one with its content root.
         var contentRoot = settings["Granary:data-dir"] is { } data ? Directory.CreateDirectory($"{data}.application").FullName : null;
         var builder = Host.CreateEmptyApplicationBuilder(new() { Configuration = settings, ContentRootPath = contentRoot });
-        builder.Configuration["Orleans:Name"] = builder.Configuration["Granary:name"];
         builder.Logging.AddSimpleConsole().SetMinimumLevel(LogLevel.Warning);
         builder.UseOrleans(silo => configure(silo.UseGranary()));
         return builder.Build();

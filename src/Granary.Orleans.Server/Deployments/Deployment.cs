@@ -56,6 +56,7 @@ internal sealed class Deployment : IDisposable
             ServerDirectories = [.. SettingsSection.ServerDirectories(configuration)];
             IsUnconfigured = flags.Count == 0;
             HasEngineSetting = flags.ContainsKey("engine");
+            InstanceName = flags.GetValueOrDefault("name");
             Server = Configure(flags, environment);
         }
         else
@@ -68,6 +69,9 @@ internal sealed class Deployment : IDisposable
 
     /// <summary>The settings of the server in this process; null if the store is elsewhere.</summary>
     public ServerOptions? Server { get; }
+
+    /// <summary>The configured name of the server in this process; null if it has the default, which other instances may have too.</summary>
+    public string? InstanceName { get; }
 
     /// <summary>Null with a server in this process, or with a client that the application has created.</summary>
     public GranaryClientOptions? Remote { get; }

@@ -48,6 +48,19 @@ public sealed class UseGranaryTests : WebTest
         Assert.Contains(words, refused.Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("^east$", "Granary:Name=east")]
+    [InlineData("^own$", "Granary:Name=east", "Orleans:Name=own")]
+    [InlineData("^Silo_")]
+    public async Task The_silo_has_the_name_of_its_instance_unless_it_has_its_own(string pattern, params string[] settings)
+    {
+        var app = await Start(settings);
+
+        var silo = Assert.Single(await GrainsOf(app).GetGrain<IManagementGrain>(0).GetDetailedHosts(onlyActive: true, Cancellation));
+
+        Assert.Matches(pattern, silo.SiloName);
+    }
+
     [Fact]
     public async Task A_second_instance_cannot_take_the_directory_but_joins_with_a_connection_string()
     {
