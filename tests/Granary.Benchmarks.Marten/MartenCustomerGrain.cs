@@ -1,6 +1,7 @@
 using Marten;
 using Marten.Patching;
 using Microsoft.Extensions.DependencyInjection;
+using Npgsql;
 using Orleans.Hosting;
 using Wolverine;
 using Wolverine.Marten;
@@ -35,6 +36,19 @@ internal sealed class MartenCustomerGrain(IDocumentStore store, IServiceScopeFac
             wolverine.Durability.RecoveryBatchSize = 1000;
             wolverine.LocalQueueFor<OrderPlaced>().MaximumParallelMessages(20);
         });
+    }
+
+    /// <summary>Stores all customers and tallies in bulk, and gives the query planner their statistics.</summary>
+    public static async Task Fill(IDocumentStore store)
+    {
+        var customers = Enumerable.Range(1, CustomerLoad.Customers)
+            .Select(static id => new Customer { Id = id, Email = CustomerLoad.EmailOf(id), Score = id % CustomerLoad.Scores });
+        await store.BulkInsertAsync(customers.ToList());
+        await store.BulkInsertAsync(Enumerable.Range(1, Tally.Instances).Select(static id => new Tally { Id = id }).ToList());
+        await using var connection = store.Storage.Database.CreateConnection();
+        await connection.OpenAsync();
+        await using var vacuum = new NpgsqlCommand("VACUUM ANALYZE", connection);
+        await vacuum.ExecuteNonQueryAsync();
     }
 
     public override async Task OnActivateAsync(CancellationToken cancellationToken)
