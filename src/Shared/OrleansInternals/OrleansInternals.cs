@@ -18,6 +18,7 @@ internal static class OrleansInternals
     public const string AdoNetConnectionsClass = "Orleans.Persistence.AdoNet.Storage.DbConnectionFactory";
     public const string ConnectionType = "Orleans.Runtime.Messaging.Connection, Orleans.Core";
     public const string ConnectionManagerType = "Orleans.Runtime.Messaging.ConnectionManager, Orleans.Core";
+    public const string RuntimeClientType = "Orleans.Runtime.InsideRuntimeClient, Orleans.Runtime";
     public const string SiloConnectionType = "Orleans.Runtime.Messaging.SiloConnection, Orleans.Runtime";
     public const string PubSubGrainClass = "Orleans.Streams.PubSubRendezvousGrain";
     public const string PubSubRuntimeType = "Orleans.Streams.IStreamProviderRuntime, Orleans.Streaming";
@@ -163,6 +164,16 @@ internal static class OrleansInternals
         Without = "an item could be deleted before one of its subscribers has it",
         IsRequired = true,
         Probe = static () => OrleansVersions.Loaded == OrleansVersions.Supported,
+    };
+
+    public static readonly OrleansInternal CallFilters = new()
+    {
+        Name = "the silo's list of incoming call filters",
+        Purpose = "see each failure of a grain before the application's filters do",
+        Without = "the outbox could publish the items of a call that has failed",
+        IsRequired = true,
+        Probe = static () =>
+            OrleansTypes.Has(RuntimeClientType, "System.Collections.Generic.List`1[Orleans.IIncomingGrainCallFilter] grainCallFilters"),
     };
 
     public static readonly OrleansInternal PubSub = new()

@@ -54,6 +54,45 @@ public sealed class FailedCallTests(BothServers servers) : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_filter_that_catches_or_retries_a_failure_does_not_get_its_item_published(bool retries)
+    {
+        await _cluster.Redeploy(silo => silo.AddIncomingGrainCallFilter(HideFailure));
+        var attempts = 0;
+        await Record.ExceptionAsync(() => _cluster.In("a", grain =>
+        {
+            grain.Outbox.Add(grain.Stream("r"), 1);
+            return ++attempts == 1 ? throw new FormatException() : grain.State.WriteStateAsync();
+        }));
+
+        await _cluster.In("a", static grain =>
+        {
+            grain.Outbox.Add(grain.Stream("r"), 2);
+            return grain.State.WriteStateAsync();
+        });
+
+        await _cluster.AwaitItem("r", 2);
+        Assert.Equal([2], _cluster.ReceivedBy("r"));
+
+        async Task HideFailure(IIncomingGrainCallContext call)
+        {
+            try
+            {
+                await call.Invoke();
+            }
+            catch (FormatException) when (retries)
+            {
+                await call.Invoke();
+            }
+            catch (FormatException)
+            {
+                call.Result = null;
+            }
+        }
+    }
+
+    [Theory]
     [InlineData(WriteFault.None)]
     [InlineData(WriteFault.LostRequest)]
     public async Task A_subscriber_that_is_retried_publishes_once(WriteFault fault)
