@@ -38,8 +38,6 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
         }
     }
 
-    public void ReportMissingRow(string key) => LogMissingRow(logger, key);
-
     public void ReportLargeState(Bytes key, int bytes, long limit, string suffix) => LogLargeState(logger, key, bytes, limit, suffix);
 
     public void ReportOversizedState(string reason, string suffix) => LogOversizedState(logger, reason, suffix);
@@ -50,13 +48,6 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
         "The store is full, so grains cannot save: {Reason}. Delete data, or raise --quota-backend-bytes. Unless the store has " +
         "--auto-compaction-mode=adaptive, silos can neither join nor leave, and you must compact it and run `etcdctl alarm disarm`.")]
     private static partial void LogFull(ILogger logger, string reason);
-
-    [LoggerMessage(
-        2,
-        LogLevel.Critical,
-        "This silo's membership row {Key} is missing: it was deleted, or the store was restored or has lost its data. A silo that starts " +
-        "now forms a second cluster, in which grains are activated twice. Stop all silos of this cluster, and then start them again.")]
-    private static partial void LogMissingRow(ILogger logger, string key);
 
     [LoggerMessage(
         3,

@@ -202,6 +202,43 @@ public sealed class ClusterTests(BothServers servers)
         await first.StopAsync(Cancellation);
     }
 
+    [Theory]
+    [InlineData(Product.Etcd)]
+    [InlineData(Product.Granary)]
+    public async Task Silos_whose_table_is_deleted_stop_so_that_no_second_cluster_forms(Product product)
+    {
+        var clusterId = Guid.NewGuid().ToString("N");
+        await using var store = new GranaryClient(servers.Of(product).Address);
+        using var first = await Silo(product, clusterId, "first", WithoutHeartbeats);
+        using var second = await Silo(product, clusterId, "second", WithoutHeartbeats);
+        await first.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("a").Add(1);
+        var stops = Task.WhenAll(first.WaitForShutdownAsync(Cancellation), second.WaitForShutdownAsync(Cancellation));
+
+        await store.DeleteAsync(KeyRange.Prefix($"orleans/{clusterId}/membership/"), cancellationToken: Cancellation);
+
+        await stops.WaitAsync(Generous, Cancellation);
+        using var later = await Silo(product, clusterId, "later");
+        Assert.Equal(2, await later.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("a").Add(1));
+        await later.StopAsync(Cancellation);
+
+        static void WithoutHeartbeats(ClusterMembershipOptions options) => options.IAmAliveTablePublishTimeout = TimeSpan.FromHours(1);
+    }
+
+    [Fact]
+    public async Task A_silo_whose_row_is_gone_without_a_change_of_the_version_stops_at_its_next_heartbeat()
+    {
+        var clusterId = Guid.NewGuid().ToString("N");
+        await using var store = new GranaryClient(servers.Of(Product.Granary).Address);
+        using var silo = await Silo(
+            Product.Granary, clusterId, "first", static options => options.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(1));
+        var stop = silo.WaitForShutdownAsync(Cancellation);
+
+        await store.DeleteAsync(KeyRange.Prefix($"orleans/{clusterId}/membership/silos/"), cancellationToken: Cancellation);
+
+        await stop.WaitAsync(Generous, Cancellation);
+        Assert.Equal(74, Environment.ExitCode);
+    }
+
     [Fact]
     public async Task A_remote_caller_gets_the_exception_of_a_store_that_is_down()
     {

@@ -159,7 +159,7 @@ public sealed class MembershipTableTests(BothServers servers)
     [Theory]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
-    public async Task A_missing_row_and_a_full_store_are_logged_with_their_remedies(Product product)
+    public async Task A_full_store_is_logged_with_its_remedy(Product product)
     {
         await using var server = await Server.Start(product, Cancellation);
         await using var client = new GranaryClient(server.Address);
@@ -173,9 +173,6 @@ public sealed class MembershipTableTests(BothServers servers)
         Assert.Empty(log.Messages);
 
         await client.DeleteAsync(KeyRange.Prefix("orleans/"), cancellationToken: Cancellation);
-        await table.UpdateIAmAlive(Entry(1));
-        Assert.Equal(1, log.CountOf("Stop all silos"));
-
         var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 1 };
         await new Maintenance.MaintenanceClient(server.Channel).AlarmAsync(alarm, cancellationToken: Cancellation);
         await Assert.ThrowsAsync<GranaryException>(() => table.InsertRow(Entry(2), version));

@@ -16,6 +16,9 @@ internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<Clu
 {
     private readonly MembershipKeys _keys = new(cluster.Value.ClusterId);
 
+    /// <summary>Called when a heartbeat finds no row.</summary>
+    public Func<CancellationToken, Task>? OnMissingRow { get; set; }
+
     public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion, CancellationToken.None);
 
     // Nothing needs to be written, because the first row also creates the version. This read makes a wrong password fail the startup. If
@@ -88,9 +91,9 @@ internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<Clu
         var row = _keys.Row(entry.SiloAddress);
         var heartbeat = Op.Put(_keys.IsAlive(entry.SiloAddress), entry.IAmAliveTime.ToString("O", CultureInfo.InvariantCulture));
         var written = await faults.Observe(client.Txn().If(When.Exists(row)).Then(heartbeat).CommitAsync(cancellationToken));
-        if (!written.HasSucceeded)
+        if (!written.HasSucceeded && OnMissingRow is { } report)
         {
-            faults.ReportMissingRow(row);
+            await report(cancellationToken);
         }
     }
 

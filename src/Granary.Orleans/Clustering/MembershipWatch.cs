@@ -11,7 +11,7 @@ namespace Granary.Orleans.Clustering;
 /// <summary>Makes the silo refresh its membership view as soon as the table changes, instead of at its next poll.</summary>
 internal sealed partial class MembershipWatch(
     IGranaryClient client, IOptions<ClusterOptions> cluster, IClusterMembershipService membership, IMembershipTable table,
-    ILogger<MembershipWatch> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    OwnRowCheck ownRow, ILogger<MembershipWatch> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
@@ -24,7 +24,13 @@ internal sealed partial class MembershipWatch(
         _ =>
         {
             // A clustering provider that was registered later replaces the table.
-            _watching = table is GranaryMembershipTable ? Task.Run(Watch, CancellationToken.None) : _watching;
+            if (table is GranaryMembershipTable own)
+            {
+                // A restore removes the row without an event, so the heartbeat finds that.
+                own.OnMissingRow = ownRow.Run;
+                _watching = Task.Run(Watch, CancellationToken.None);
+            }
+
             return Task.CompletedTask;
         },
         async _ =>
@@ -45,9 +51,16 @@ internal sealed partial class MembershipWatch(
                 // The watch reports progress when it starts, so earlier changes are picked up too.
                 await foreach (var update in client.WatchAsync(version, new WatchOptions { ReportProgress = true }, _ending.Token))
                 {
-                    await membership.Refresh(
-                        update.Events is [.., { IsDeletion: false } last] ? new MembershipVersion(long.Parse(last.Value.ToString(), CultureInfo.InvariantCulture)) : default,
-                        _ending.Token);
+                    if (update.Events is [.., { IsDeletion: false } last] && !update.Events.Any(static change => change.IsDeletion))
+                    {
+                        var written = long.Parse(last.Value.ToString(), CultureInfo.InvariantCulture);
+                        await membership.Refresh(new MembershipVersion(written), _ending.Token);
+                    }
+                    else
+                    {
+                        await ownRow.Run(_ending.Token);
+                        await membership.Refresh(default, _ending.Token);
+                    }
                 }
             }
             catch (OperationCanceledException) when (_ending.IsCancellationRequested)

@@ -49,6 +49,7 @@ public static class GranaryHostingExtensions
         AddCommonServices(builder);
         builder.Services.TryAddSingleton<StoreFaultLog>();
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
+        builder.Services.TryAddSingleton<OwnRowCheck>();
         builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>());
         ForeignSilos.AddTo(builder.Services);
         PlainStart.AddTo(builder.Services);
