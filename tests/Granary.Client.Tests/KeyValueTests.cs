@@ -37,6 +37,23 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Granary)]
     [InlineData(Way.InProcess)]
     [InlineData(Way.OrleansClient)]
+    public async Task A_read_that_omits_the_count_ends_with_its_limit_except_on_etcd(Way way)
+    {
+        const int Keys = 20;
+        await using var client = To(way);
+        await client.Txn().Then([.. Enumerable.Range(10, Keys).Select(key => Op.Put($"{Prefix}{key}", ""))]).CommitAsync(Cancellation);
+
+        var read = await client.RangeAsync(KeyRange.Prefix(Prefix), RangeOptions.FirstKey, Cancellation);
+
+        Assert.Equal(($"{Prefix}10", true), (Assert.Single(read.KeyValues).Key.ToString(), read.HasMore));
+        Assert.Equal(way == Way.Etcd, read.Count == Keys);
+    }
+
+    [Theory]
+    [InlineData(Way.Etcd)]
+    [InlineData(Way.Granary)]
+    [InlineData(Way.InProcess)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_range_is_read_by_every_option(Way way)
     {
         await using var client = To(way);

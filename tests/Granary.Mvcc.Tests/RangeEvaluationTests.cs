@@ -27,4 +27,26 @@ public sealed class RangeEvaluationTests
                     Outcome.Of(() => model.Range(range)), Outcome.Of(() => WrittenRange.Run(range, new ModelView(model), step, stepsBefore)));
             }
         }, iter: 3000);
+
+    [Fact]
+    public void Omitting_the_count_changes_nothing_else() =>
+        Gen.Select(RandomRequests.Write.Array[0, 20], RandomRequests.Range, Gen.Int[1, 4], Gen.Int[0, 20])
+        .Seeded().Sample((writes, range, step, stepsBefore) =>
+        {
+            var model = new ModelStore();
+            foreach (var write in writes)
+            {
+                Outcome.Of(() => model.Write(write));
+            }
+
+            var omitting = range.Clone();
+            omitting.OmitCount = true;
+
+            Assert.Equal(Outcome.Of(() => model.Range(range)), Outcome.Of(() =>
+            {
+                var response = WrittenRange.Run(omitting, new ModelView(model), step, stepsBefore);
+                response.Count = range.CountOnly ? response.Count : Math.Max(response.Count, model.Range(range).Count);
+                return response;
+            }));
+        }, iter: 3000);
 }

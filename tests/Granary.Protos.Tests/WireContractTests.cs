@@ -9,8 +9,9 @@ public sealed class WireContractTests
     private static readonly SortedSet<string> Theirs = WireContract.Of(typeof(Etcdserverpb.RangeRequest).Assembly);
 
     [Fact]
-    public void Granary_adds_definitions_only_in_its_own_package() =>
-        Assert.All(Ours.Except(Theirs), static line => Assert.Contains(" granarypb.", line, StringComparison.Ordinal));
+    public void Outside_its_own_package_Granary_adds_only_a_hint_that_etcd_may_ignore() => Assert.Equal(
+        ["field etcdserverpb.RangeRequest.omit_count = 1000: plain Bool"],
+        Ours.Except(Theirs).Where(static line => !line.Contains(" granarypb.", StringComparison.Ordinal)));
 
     [Fact]
     public void Granary_has_every_definition_of_etcd() => Assert.Empty(Theirs.Except(Ours));

@@ -6,6 +6,7 @@ namespace Granary.Client;
 public sealed record RangeOptions
 {
     internal static readonly RangeOptions Default = new();
+    internal static readonly RangeOptions FirstKey = new() { Limit = 1, KeysOnly = true, OmitsCount = true };
 
     /// <summary>The maximum number of key-values to return, or 0 for no limit.</summary>
     public long Limit { get; init; }
@@ -42,6 +43,9 @@ public sealed record RangeOptions
     /// <summary>The highest create revision to return, or 0 for no bound.</summary>
     public long MaxCreateRevision { get; init; }
 
+    /// <summary>Whether the caller ignores the result's count, for which a server that has just started scans the whole range.</summary>
+    internal bool OmitsCount { get; init; }
+
     internal RangeRequest Request(KeyRange range) => new()
     {
         Key = range.Key.Wrapped,
@@ -51,6 +55,7 @@ public sealed record RangeOptions
         Serializable = IsSerializable,
         KeysOnly = KeysOnly,
         CountOnly = CountOnly,
+        OmitCount = OmitsCount,
         SortTarget = (RangeRequest.Types.SortTarget)SortBy,
         SortOrder = Descending ? RangeRequest.Types.SortOrder.Descend
             : SortBy == SortTarget.Key ? RangeRequest.Types.SortOrder.None : RangeRequest.Types.SortOrder.Ascend,

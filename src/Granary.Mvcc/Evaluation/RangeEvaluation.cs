@@ -192,6 +192,10 @@ public sealed class RangeEvaluation : ISteppedEvaluation
                     return false;
                 }
             }
+            else if (_request.OmitCount && !_request.CountOnly)
+            {
+                return true;
+            }
             else if (_count - _fetchLimit >= RangeCount.KeysPerPart / 8)
             {
                 // A few keys are fastest to count one by one. For many, the view may have a cached count.

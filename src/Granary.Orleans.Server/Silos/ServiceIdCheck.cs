@@ -16,7 +16,6 @@ internal sealed class ServiceIdCheck(
 
     // Every start records the number of the service's queues, so a service without any state is known too.
     private static readonly string[] OtherFolders = ["reminders", "queues"];
-    private static readonly RangeOptions FirstKey = new() { Limit = 1, KeysOnly = true };
 
     private ulong _storeId;
 
@@ -70,7 +69,7 @@ internal sealed class ServiceIdCheck(
     {
         try
         {
-            var read = await client.RangeAsync(keys, FirstKey, cancellationToken);
+            var read = await client.RangeAsync(keys, RangeOptions.FirstKey, cancellationToken);
             _storeId = read.ClusterId;
             return read.KeyValues is [var first] ? first.Key.ToString() : null;
         }

@@ -20,7 +20,7 @@ namespace Granary.Orleans.Due;
 /// </remarks>
 internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, TimeProvider time, Func<bool> isNewestSilo, ILogger logger)
 {
-    private static readonly RangeOptions Page = new() { Limit = 512, KeysOnly = true };
+    private static readonly RangeOptions Page = new() { Limit = 512, KeysOnly = true, OmitsCount = true };
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
     // A store counts all keys of a range, so a read looks only a little ahead. It looks further while it finds nothing.

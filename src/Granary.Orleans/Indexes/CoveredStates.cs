@@ -6,7 +6,7 @@ namespace Granary.Orleans.Indexes;
 /// <summary>Lists the keys of the states that an index may cover, and skips the folders of other types.</summary>
 internal sealed class CoveredStates(IGranaryClient client, StoredStates states, StateContents contents)
 {
-    private static readonly RangeOptions Page = new() { Limit = 2000, KeysOnly = true };
+    private static readonly RangeOptions Page = new() { Limit = 2000, KeysOnly = true, OmitsCount = true };
 
     /// <summary>Returns one page. The next key is null at the end.</summary>
     public async Task<(List<KeyValue> States, Bytes? Next)> List(StateIndex index, KeyRange range, CancellationToken cancellationToken)

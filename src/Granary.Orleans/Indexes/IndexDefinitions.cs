@@ -89,7 +89,7 @@ internal sealed partial class IndexDefinitions(
     // Compares the first entries with their states, and the first states with their entries, as far as the record covers them.
     private async Task<bool> Agrees(StateIndex index, IndexRecord record, CancellationToken cancellationToken)
     {
-        var first = new RangeOptions { Limit = SampleSize, KeysOnly = true };
+        var first = new RangeOptions { Limit = SampleSize, KeysOnly = true, OmitsCount = true };
         var entries = await client.RangeAsync(KeyRange.Prefix(keys.Entries(index, "")), first, cancellationToken);
         List<(string? Value, Bytes State)> sample = [.. entries.KeyValues.Select(entry => keys.Parse(index, entry.Key))];
         var all = KeyRange.Prefix(keys.States);

@@ -88,7 +88,7 @@ internal sealed partial class IndexPass(
     {
         var range = KeyRange.Prefix(keys.Entries(index, ""));
         range = KeyRange.Between(record.NextKey ?? range.Key, range.End);
-        var page = await client.RangeAsync(range, KeysOnly with { Limit = PageSize }, cancellationToken);
+        var page = await client.RangeAsync(range, KeysOnly with { Limit = PageSize, OmitsCount = true }, cancellationToken);
         var byState = page.KeyValues.Select(entry => keys.Parse(index, entry.Key))
             .GroupBy(static one => one.State, static one => one.Value);
         var outdated = await Task.WhenAll(byState.Select(async state =>

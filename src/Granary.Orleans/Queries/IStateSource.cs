@@ -18,7 +18,7 @@ internal interface IStateSource<TState>
 /// <param name="IsDescending">Whether to start at the end of the range.</param>
 internal readonly record struct SourceRead(int Limit, bool WithStates, bool IsDescending)
 {
-    public RangeOptions Options => new() { Limit = Limit, KeysOnly = true, Descending = IsDescending };
+    public RangeOptions Options => new() { Limit = Limit, KeysOnly = true, Descending = IsDescending, OmitsCount = true };
 }
 
 /// <param name="Key">The position in the range.</param>

@@ -31,7 +31,7 @@ internal sealed class OldStoreStates(ListedStorage storage, IGranaryClient clien
 
         async Task<string?> FirstKeyIn(KeyRange keys)
         {
-            var read = await client.RangeAsync(keys, new RangeOptions { Limit = 1, KeysOnly = true }, cancellationToken);
+            var read = await client.RangeAsync(keys, RangeOptions.FirstKey, cancellationToken);
             return read.KeyValues is [var first] ? first.Key.ToString() : null;
         }
     }

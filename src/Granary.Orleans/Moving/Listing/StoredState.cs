@@ -19,7 +19,7 @@ internal sealed record StoredState(KeyValue Stored, string Name, GrainId Grain)
     public static async IAsyncEnumerable<StoredState> List(
         IGranaryClient client, string prefix, string suffix, bool withValues, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var options = new RangeOptions { Limit = withValues ? 100 : 1000, KeysOnly = !withValues };
+        var options = new RangeOptions { Limit = withValues ? 100 : 1000, KeysOnly = !withValues, OmitsCount = true };
         var rest = KeyRange.Prefix(prefix);
         while (await client.RangeAsync(rest, options, cancellationToken) is { KeyValues: [.., var last] } page)
         {

@@ -5,8 +5,6 @@ namespace Granary.Orleans.Moving.Phases;
 /// <summary>The keys of a move at one revision.</summary>
 internal sealed class MoveProgress
 {
-    private static readonly RangeOptions FirstKey = new() { Limit = 1, KeysOnly = true };
-
     private readonly IGranaryClient _client;
     private readonly MoveKeys _keys;
     private readonly Dictionary<string, KeyValue> _stored;
@@ -60,7 +58,7 @@ internal sealed class MoveProgress
             return recorded.IsRehearsal ? MovePhase.Rehearsal : finished is null ? MovePhase.Moving : Enum.Parse<MovePhase>(finished);
         }
 
-        var hasData = (await _client.RangeAsync(_keys.Of(data), FirstKey, cancellationToken)).KeyValues.Count > 0;
+        var hasData = (await _client.RangeAsync(_keys.Of(data), RangeOptions.FirstKey, cancellationToken)).KeyValues.Count > 0;
         var withoutData = Has(_keys.Excluded(data)) ? MovePhase.Excluded : MovePhase.None;
         return UnrecordedPhaseOf(role, isMove, hasData) ?? (hasData ? MovePhase.Native : withoutData);
     }

@@ -19,7 +19,7 @@ internal sealed partial class ProducerSweep(QueueServices services, ProducerRegi
 
     // A sweep reads the state of every stream, so it pauses after each page.
     private static readonly TimeSpan PageInterval = TimeSpan.FromMilliseconds(50);
-    private static readonly RangeOptions Page = new() { Limit = 100, KeysOnly = true };
+    private static readonly RangeOptions Page = new() { Limit = 100, KeysOnly = true, OmitsCount = true };
 
     private readonly IClusterMembershipService _membership = host.GetRequiredService<IClusterMembershipService>();
 
