@@ -46,6 +46,26 @@ public sealed partial class PackageTests
         Assert.Equal(["Granary.Grains.Abstractions", PartsPackage, "Granary.Mvcc", "Granary.Platform"], parts.Order());
     }
 
+    [Fact]
+    public async Task A_mix_of_versions_fails_the_build_and_names_the_older_package()
+    {
+        using var older = new ExampleProject(feed, "Granary.Client");
+        await PackageFeed.Run(older.Folder, "dotnet", "pack", "-o", "feed", "-p:PackageId=Granary.Orleans", "-p:Version=0.0.0-older");
+        using var project = new ExampleProject(feed, "Granary.Client");
+        project.Write("Directory.Build.props", $"""
+            <Project>
+              <PropertyGroup><RestoreAdditionalProjectSources>{older.Folder}/feed</RestoreAdditionalProjectSources></PropertyGroup>
+              <ItemGroup><PackageReference Include="Granary.Orleans" Version="0.0.0-older" /></ItemGroup>
+            </Project>
+            """);
+
+        using var build = Tool.Start("dotnet", ["build", project.Folder]);
+        var run = await Tool.End(build, Cancellation);
+
+        Assert.NotEqual(0, run.ExitCode);
+        Assert.Contains($"gets Granary.Client {PackageFeed.Version}, Granary.Orleans 0.0.0-older.", run.All, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("Granary.Server")]
     [InlineData("Granary.Orleans.Server")]
