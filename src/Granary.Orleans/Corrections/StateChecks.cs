@@ -94,10 +94,15 @@ internal sealed partial class StateChecks(
         List<(StateIndex Index, string Value)> unique = [];
         try
         {
-            var deserialize = typeof(GranaryGrainStorage).GetMethod(nameof(GranaryGrainStorage.Deserialize))!.MakeGenericMethod(type);
-            if (deserialize.Invoke(storage, BindingFlags.DoNotWrapExceptions, binder: null, [request], culture: null) is not { } state)
+            if (Call(nameof(GranaryGrainStorage.Deserialize), request) is not { } state)
             {
                 return "The grain would get null as its state. Clear the state instead.";
+            }
+
+            var asRead = (ReadOnlyMemory<byte>)Call(nameof(GranaryGrainStorage.Serialize), state)!;
+            if (IgnoredMembers.First(request.Value, asRead) is { } ignored)
+            {
+                return $"{type.Name} has no member at {ignored}, so the grain would not get its value. Correct the name, or remove it.";
             }
 
             foreach (var index in indexes.Where(index => index.MayCover(type)))
@@ -107,7 +112,8 @@ internal sealed partial class StateChecks(
         }
         catch (Exception exception) when (exception is not OutOfMemoryException)
         {
-            return $"The application cannot use this value as {type.Name}: {exception.Message} Correct the value.";
+            // Further lines have advice for the class's author.
+            return $"The application cannot use this value as {type.Name}: {exception.Message.Split('\r', '\n')[0]} Correct the value.";
         }
 
         // The holder is not named, because the console's user may lack the permission to read it.
@@ -120,5 +126,8 @@ internal sealed partial class StateChecks(
         }
 
         return "";
+
+        object? Call(string method, object argument) => typeof(GranaryGrainStorage).GetMethod(method)!.MakeGenericMethod(type)
+            .Invoke(storage, BindingFlags.DoNotWrapExceptions, binder: null, [argument], culture: null);
     }
 }

@@ -63,15 +63,18 @@ public abstract class ForeignWriterTests(BothServers servers, Product product) :
     }
 
     [Theory]
-    [InlineData("a", "b", "has this value already")]
-    [InlineData("a", "a", null)]
-    [InlineData("a", "free", null)]
-    public async Task The_console_may_not_give_a_state_the_unique_value_of_another(string key, string email, string? objection)
+    [InlineData("""{"Email":"b"}""", "has this value already")]
+    [InlineData("""{"Email":"a"}""", null)]
+    [InlineData("""{"Email":"free"}""", null)]
+    [InlineData("""{"Emial":"free"}""", "^Account has no member at Emial,")]
+    [InlineData("""{ "$id": "1", "email": "free", "Tags": ["x"], "Removed": null }""", null)]
+    [InlineData("[]", "^The application cannot use this value as Account: [^\n]* Correct the value.$")]
+    public async Task The_console_may_not_save_the_unique_value_of_another_or_what_the_grain_would_not_get(string value, string? objection)
     {
         var service = _cluster.IndexPrefix.Replace("indexes/", "", StringComparison.Ordinal);
-        var request = _cluster.KeyOf(key).Replace($"{service}storage/", $"{service}checks/requests/1/", StringComparison.Ordinal);
+        var request = _cluster.KeyOf("a").Replace($"{service}storage/", $"{service}checks/requests/1/", StringComparison.Ordinal);
 
-        await _cluster.Store.PutAsync(request, $$"""{"Email":"{{email}}"}""", cancellationToken: Cancellation);
+        await _cluster.Store.PutAsync(request, value, cancellationToken: Cancellation);
 
         KeyValue? response = null;
         await Eventually.Holds(
