@@ -111,6 +111,81 @@ public sealed class CurrentStateTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
+    public async Task One_slow_response_does_not_delay_the_next_reloads()
+    {
+        var page = await Blank();
+        await page.Clock.InstallAsync();
+        await page.GotoAsync(AddressOf("#/cluster"));
+        await page.Locator("p.good").WaitForAsync();
+        string[] polled = ["**/health", "**/v3/maintenance/status"];
+        var release = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var held = Task.WhenAll(polled.Select(url => page.WaitForRequestAsync(url)));
+        await Task.WhenAll(polled.Select(url => page.RouteAsync(url, Hold)));
+        await held;
+
+        // The page's clock makes these responses take 15 seconds, which would lengthen its pause to a minute.
+        await page.Clock.FastForwardAsync(15_000);
+        await Expect(page.GetByTestId("server")).ToContainTextAsync("not responding");
+        release.SetResult();
+        await page.Locator("p.good").WaitForAsync();
+
+        await Task.WhenAll(polled.Select(url => page.WaitForRequestAsync(url, new() { Timeout = 30_000 })));
+
+        async Task Hold(IRoute route)
+        {
+            await release.Task;
+            await route.ContinueAsync();
+        }
+    }
+
+    [Fact]
+    public async Task The_header_names_the_server_that_has_the_address_now()
+    {
+        var page = await Open("#/locks");
+        await Expect(page.GetByTestId("server")).ToContainTextAsync("healthy");
+
+        await page.RouteAsync("**/settings.json", static route => route.FulfillAsync(new() { Json = new { name = "successor" } }));
+
+        await Expect(page.GetByTestId("server")).ToHaveTextAsync("successor healthy");
+    }
+
+    [Fact]
+    public async Task A_silo_whose_heartbeats_have_stopped_is_not_shown_as_running()
+    {
+        var row = $$"""{"Status":3,"SiloName":"last","IsAliveAt":"{{DateTime.UtcNow.AddMinutes(-10):O}}"}""";
+        await Put(
+            ("orleans/shop/membership/silos/127.0.0.1:1@1", row),
+            ("orleans/shop/subscribers/box", """{"Class":"Box","Patterns":[]}"""),
+            ($"{Shop.Provider}count", "8"),
+            OriginWith(heartbeatTimeoutSeconds: 3600));
+        var page = await Open("#/application", Laptop);
+        await Expect(Rows(page, "Silos")).ToContainTextAsync("Active");
+        await Expect(Rows(page, "Subscriber classes")).ToHaveTextAsync("BoxRunning");
+
+        await Put(OriginWith(heartbeatTimeoutSeconds: 90));
+
+        await Expect(Rows(page, "Silos")).ToContainTextAsync("No heartbeat");
+        await Expect(Rows(page, "Subscriber classes")).ToHaveTextAsync("BoxAbsent");
+
+        static (string, string) OriginWith(int heartbeatTimeoutSeconds) => (
+            "orleans/shop/membership/origins/127.0.0.1:1@1",
+            $$$"""{"Application":{"ServiceId":"shop","Subscribers":["box"],"HeartbeatTimeoutSeconds":{{{heartbeatTimeoutSeconds}}} } }""");
+    }
+
+    [Fact]
+    public async Task Live_says_when_it_waits_for_a_future_revision()
+    {
+        var page = await Open("#/live?from=3");
+        await page.GetByText("The store is at revision 1, so no change appears until it reaches 3.").WaitForAsync();
+
+        await Put(("a", "1"));
+        await Put(("a", "2"));
+
+        await Expect(page.GetByTestId("total")).ToHaveTextAsync("1 total");
+        await Expect(page.GetByText("no change appears")).ToHaveCountAsync(0);
+    }
+
+    [Fact]
     public async Task Live_says_when_the_store_has_gone_back_and_shows_its_new_changes()
     {
         var page = await Open("#/live");

@@ -60,6 +60,8 @@ public sealed class OperationTests(Browser browser) : ConsoleTest(browser)
         await page.GetByText("2 letters in total").WaitForAsync();
         await Expect(Rows(page, "Subscriber classes").First).ToHaveTextAsync("OldAbsent");
         await Expect(Rows(page, "Subscriber classes").Filter(new() { HasText = "ShippingGrain" })).ToContainTextAsync("Running");
+        var origins = await Client.RangeAsync(KeyRange.Prefix("orleans/shop/membership/origins/"), cancellationToken: Cancellation);
+        Assert.Contains("\"HeartbeatTimeoutSeconds\":90", origins.KeyValues.Single().Value.ToString(), StringComparison.Ordinal);
 
         var letters = Rows(page, "Dead letters of granary-queues");
         await page.GetByLabel("Search Dead letters").FillAsync("2: 500 (");

@@ -1,6 +1,8 @@
 using Granary.Orleans.Queues;
 using Granary.Orleans.Queues.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Clustering;
@@ -11,6 +13,9 @@ namespace Granary.Orleans.Clustering;
 /// <param name="MaxBacklogBytes">The limit of a queue, by stream provider.</param>
 internal sealed record SiloApplication(string ServiceId, string[] Subscribers, Dictionary<string, long> MaxBacklogBytes)
 {
+    /// <summary>The age of its last heartbeat at which Orleans takes the silo for gone.</summary>
+    public double HeartbeatTimeoutSeconds { get; init; }
+
     public static SiloApplication Of(string serviceId, IServiceProvider services)
     {
         var subscribers = services.GetRequiredService<IClusterManifestProvider>().LocalGrainManifest.Grains
@@ -18,6 +23,8 @@ internal sealed record SiloApplication(string ServiceId, string[] Subscribers, D
             .Select(static grain => $"{grain.Key}");
         var limits = services.GetKeyedServices<QueueServices>(KeyedService.AnyKey)
             .ToDictionary(static provider => provider.Name, static provider => provider.Options.MaxBacklogBytes);
-        return new SiloApplication(serviceId, [.. subscribers], limits);
+        var membership = services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value;
+        var heartbeatTimeout = membership.IAmAliveTablePublishTimeout.TotalSeconds * membership.NumMissedTableIAmAliveLimit;
+        return new SiloApplication(serviceId, [.. subscribers], limits) { HeartbeatTimeoutSeconds = heartbeatTimeout };
     }
 }

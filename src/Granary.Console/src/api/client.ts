@@ -235,7 +235,10 @@ export function signOut(): void {
   audience.set(audience.value + 1);
 }
 
-export async function loadSettings(): Promise<void> {
-  const answer = await fetch('settings.json', { cache: 'no-store' });
-  settings.set((await answer.json()) as Settings);
+export async function loadSettings(signal?: AbortSignal): Promise<void> {
+  const answer = await fetch('settings.json', { cache: 'no-store', signal: signal ?? null });
+  const current = (await answer.json()) as Settings;
+  if (JSON.stringify(current) !== JSON.stringify(settings.value)) {
+    settings.set(current);
+  }
 }

@@ -5,13 +5,13 @@ import { Failure } from '../ui/Dialog';
 import { number, plural } from '../ui/format';
 import { useLoad } from '../ui/load';
 import { Figures } from '../usage/Figures';
+import { listSilos, maxSilos } from './membership';
 import { nameOf } from './names';
-import { membersOf, pairsOf, timeOf, type Source } from './reading';
+import { timeOf, type Source } from './reading';
 import { Time } from './Time';
 
 // Orleans' SiloStatus, by its number.
 const statuses = ['None', 'Created', 'Joining', 'Active', 'Shutting down', 'Stopping', 'Dead'];
-const maxRows = 2000;
 const maxDead = 10;
 
 interface Silo {
@@ -24,6 +24,7 @@ interface Silo {
   status: string;
   startedAt: number;
   aliveAt: number;
+  isSilent: boolean;
   suspicions: Suspicion[];
 }
 
@@ -53,13 +54,17 @@ export function Silos({ source }: { source: Source }) {
           ))}
         </Figures>
       )}
+      {running.some(({ isSilent }) => isSilent) && (
+        <p class="notice">A silo without a heartbeat has probably crashed. It stays in this table until another silo declares it dead.</p>
+      )}
       {silos.length > running.length && <DeadSilos silos={silos} />}
-      {value?.some((rows) => rows.length >= maxRows) && <p class="notice">Only {number(maxRows)} silos of a cluster are read.</p>}
+      {value?.some((rows) => rows.length >= maxSilos) && <p class="notice">Only {number(maxSilos)} silos of a cluster are read.</p>}
     </section>
   );
 }
 
-const Status = ({ silo: { status } }: { silo: Silo }) => <span class={status === 'Active' ? 'badge good' : 'badge'}>{status}</span>;
+const Status = ({ silo: { status, isSilent } }: { silo: Silo }) =>
+  isSilent ? <span class="badge bad">No heartbeat</span> : <span class={status === 'Active' ? 'badge good' : 'badge'}>{status}</span>;
 
 const Row = ({ silo, state, lastAt }: { silo: Silo; state: ComponentChildren; lastAt: number }) => (
   <tr>
@@ -117,24 +122,16 @@ const suspicionsOf = (json: unknown): Suspicion[] =>
     .toSorted((one, other) => one.at - other.at);
 
 async function silosOf(cluster: Bytes, readable: Span[], signal: AbortSignal): Promise<Silo[]> {
-  const rowPrefix = `${cluster}membership/silos/`;
-  const alivePrefix = `${cluster}membership/alive/`;
-  const read = (prefix: Bytes) => pairsOf(prefix, readable, maxRows, signal);
-  const [rows, heartbeats] = await Promise.all([read(rowPrefix), read(alivePrefix)]);
-  const aliveAt = new Map(heartbeats.map(({ key, value }) => [key.slice(alivePrefix.length), timeOf(value)]));
-  return rows.map(({ key, value }) => {
-    const address = key.slice(rowPrefix.length);
-    const row = membersOf(value);
-    return {
-      key,
-      id: show(address),
-      cluster: nameOf(cluster),
-      address: show(address.replace(/@\d+$/, '')),
-      name: typeof row['SiloName'] === 'string' ? row['SiloName'] : '–',
-      status: statuses[Number(row['Status'])] ?? 'Unknown',
-      startedAt: timeOf(row['StartTime']),
-      aliveAt: Math.max(timeOf(row['IsAliveAt']), aliveAt.get(address) || 0),
-      suspicions: suspicionsOf(row['Suspicions']),
-    };
-  });
+  return (await listSilos(cluster, readable, signal)).map(({ key, id, row, aliveAt, isSilent }) => ({
+    key,
+    id: show(id),
+    cluster: nameOf(cluster),
+    address: show(id.replace(/@\d+$/, '')),
+    name: typeof row['SiloName'] === 'string' ? row['SiloName'] : '–',
+    status: statuses[Number(row['Status'])] ?? 'Unknown',
+    startedAt: timeOf(row['StartTime']),
+    aliveAt,
+    isSilent,
+    suspicions: suspicionsOf(row['Suspicions']),
+  }));
 }

@@ -1,20 +1,9 @@
 import { fromText, toText, type Bytes } from '../api/bytes';
+import { listSilos, type ListedSilo } from './membership';
 import { unescaped } from './names';
-import { membersIn, membersOf, pairsOf, timeOf, type Source } from './reading';
+import { membersIn, timeOf, type Source } from './reading';
 
-const maxSilos = 2000;
 const defaultBacklogLimit = 32 << 20;
-
-// Orleans' SiloStatus.
-const active = 3;
-
-/** What a silo has recorded about its application at its start: SiloApplication of Granary.Orleans. */
-interface Deployed {
-  isActive: boolean;
-  startedAt: number;
-  /** Null for a silo that records nothing. */
-  application: Record<string, unknown> | null;
-}
 
 /** The grain types with implicit subscriptions that the active silos have; null if that is unknown. */
 export async function runningSubscribers(source: Source, signal: AbortSignal): Promise<Set<Bytes> | null> {
@@ -28,7 +17,7 @@ export async function runningSubscribers(source: Source, signal: AbortSignal): P
 
 /** GranaryQueueOptions.MaxBacklogBytes of the newest silo that has recorded it, or else its default. */
 export async function backlogLimitOf(source: Source, provider: Bytes, signal: AbortSignal): Promise<number> {
-  const silos = (await silosOf(source, signal)).toSorted((one, other) => other.startedAt - one.startedAt);
+  const silos = (await silosOf(source, signal)).toSorted((one, other) => timeOf(other.row['StartTime']) - timeOf(one.row['StartTime']));
   const limits = silos.map(({ application }) => Number(membersIn(application?.['MaxBacklogBytes'])[idOf(provider)]));
   return limits.find((limit) => limit > 0) ?? defaultBacklogLimit;
 }
@@ -36,19 +25,7 @@ export async function backlogLimitOf(source: Source, provider: Bytes, signal: Ab
 const idOf = (folder: Bytes): string => toText(unescaped(folder.split('/').at(-2) ?? '')) ?? '';
 
 // The silos that belong to the service, or may belong to it.
-async function silosOf({ service, clusters, readable }: Source, signal: AbortSignal): Promise<Deployed[]> {
-  const silos: Deployed[] = [];
-  for (const cluster of clusters) {
-    const [rows, origins] = [`${cluster}membership/silos/`, `${cluster}membership/origins/`];
-    const recorded = new Map((await pairsOf(origins, readable, maxSilos, signal)).map(({ key, value }) => [key, value]));
-    for (const { key, value } of await pairsOf(rows, readable, maxSilos, signal)) {
-      const row = membersOf(value);
-      const json = membersOf(recorded.get(origins + key.slice(rows.length)) ?? '')['Application'];
-      const application = json ? membersIn(json) : null;
-      if (application === null || application['ServiceId'] === idOf(service)) {
-        silos.push({ isActive: row['Status'] === active, startedAt: timeOf(row['StartTime']), application });
-      }
-    }
-  }
-  return silos;
+async function silosOf({ service, clusters, readable }: Source, signal: AbortSignal): Promise<ListedSilo[]> {
+  const silos = await Promise.all(clusters.map((cluster) => listSilos(cluster, readable, signal)));
+  return silos.flat().filter(({ application }) => application === null || application['ServiceId'] === idOf(service));
 }

@@ -34,6 +34,8 @@ export function LiveView({ params }: { params: URLSearchParams }) {
   const [selected, setSelected] = useState<Seen | null>(null);
   const liveness = useLiveness(prefix, from);
   const { flow, state, error } = useFlow(prefix, from, liveness);
+  const isAhead = from !== null && liveness.revision !== null && BigInt(from) > BigInt(liveness.revision) + 1n;
+  const isEarly = isAhead && !liveness.restored && flow.total === 0;
   const all = useMemo(() => flow.newestFirst(), [flow, flow.clears, isPaused, isPaused ? 0 : flow.total]);
   const rows = useMemo(
     () => all.filter((one) => (kind === '' || (kind === 'delete') === one.isDelete) && (filter === '' || show(one.key).includes(filter))),
@@ -94,6 +96,11 @@ export function LiveView({ params }: { params: URLSearchParams }) {
           <span data-testid="total">{number(flow.total)} total</span>
         </p>
         {flow.compacted !== null && <p class="notice">Changes were missed: the history before revision {flow.compacted} has been compacted.</p>}
+        {isEarly && (
+          <p class="notice">
+            The store is at revision {liveness.revision}, so no change appears until it reaches {from}.
+          </p>
+        )}
         {liveness.restored && (
           <p class="notice" role="alert">
             The store has been restored or replaced, so earlier changes may be undone. The list starts again after revision{' '}

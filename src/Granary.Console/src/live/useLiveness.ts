@@ -7,6 +7,8 @@ import { useLoad } from '../ui/load';
 export interface Liveness {
   /** Whether the server fails to confirm that it is current. */
   isStale: boolean;
+  /** The store's revision at the last check; null before the first. */
+  revision: Int64 | null;
   /** Where the store was when the page last found it restored or replaced. */
   restored: { revision: Int64 } | null;
   /** Reports the revision of an event. */
@@ -32,6 +34,6 @@ export function useLiveness(prefix: Bytes, from: Int64 | null): Liveness {
     onSeen(revision);
     return revision;
   };
-  const { isStale } = useLoad(check, [prefix]);
-  return { isStale, restored: found?.prefix === prefix && found.from === from ? found : null, onSeen };
+  const { value, isStale } = useLoad(check, [prefix], { isCheap: true });
+  return { isStale, revision: value, restored: found?.prefix === prefix && found.from === from ? found : null, onSeen };
 }

@@ -4,10 +4,10 @@ import { Store, useStore } from './store';
 
 const defaultInterval = 5000;
 
-// A reload is overdue after this time plus twice the duration of the load before it.
+// A reload is overdue after this time plus twice the load's usual duration.
 const overdueAfter = 4000;
 
-// The pause is at least this multiple of a load's duration, so that an open page does not keep the server busy with long scans.
+// The pause is at least this multiple of the usual duration, so that an open page does not keep the server busy with long scans.
 const pauseFactor = 4;
 
 interface State<T> {
@@ -30,6 +30,8 @@ export interface LoadOptions {
   again?: unknown;
   /** The milliseconds between a response and the next request; null for a value that must not change by itself. */
   interval?: number | null;
+  /** Whether the request costs the server so little that a slow response is no reason to ask less often. */
+  isCheap?: boolean;
 }
 
 /** When each stale value on the page was loaded, in milliseconds since 1970. */
@@ -43,21 +45,21 @@ export const staleLoads = new Store<readonly { at: number }[]>([]);
 export function useLoad<T>(
   ask: (signal: AbortSignal, before: T | null) => Promise<T>,
   depends: readonly unknown[],
-  { again, interval = defaultInterval }: LoadOptions = {},
+  { again, interval = defaultInterval, isCheap = false }: LoadOptions = {},
 ): Loaded<T> {
   const [state, setState] = useState<State<T>>(unloaded);
   const [asked, setAsked] = useState(0);
   const now = useStore(epoch);
   const latestAsk = useRef(ask);
   latestAsk.current = ask;
-  const last = useRef({ depends, value: null as T | null, at: 0, took: 0 });
+  const last = useRef({ depends, value: null as T | null, at: 0, durations: [] as number[] });
   const hasChanged = last.current.depends.some((one, index) => one !== depends[index]);
 
   useEffect(() => {
     const controller = new AbortController();
     const { signal } = controller;
     if (hasChanged) {
-      last.current = { depends, value: null, at: 0, took: 0 };
+      last.current = { depends, value: null, at: 0, durations: [] };
     }
     const kept = last.current;
     const update = (changes: Partial<State<T>>): void => {
@@ -66,14 +68,17 @@ export function useLoad<T>(
       }
     };
 
+    // One slow response comes from a stall, after which the page must be more attentive, not less.
+    const usualDuration = (): number => (isCheap || kept.durations.length === 0 ? 0 : Math.min(...kept.durations));
+
     // Returns whether another attempt makes sense.
     const load = async (): Promise<boolean> => {
       const start = performance.now();
-      const overdue = setTimeout(() => update({ isStale: true }), overdueAfter + 2 * kept.took);
+      const overdue = setTimeout(() => update({ isStale: true }), overdueAfter + 2 * usualDuration());
       try {
         const value = await latestAsk.current(signal, kept.value);
         signal.throwIfAborted();
-        Object.assign(kept, { value, at: Date.now(), took: performance.now() - start });
+        Object.assign(kept, { value, at: Date.now(), durations: [...kept.durations.slice(-1), performance.now() - start] });
         update({ error: null, isLoading: false, isStale: false });
         return true;
       } catch (error) {
@@ -90,7 +95,7 @@ export function useLoad<T>(
     update({ error: null, isLoading: true, ...(kept.value === null && { isStale: false }) });
     void (async () => {
       while (!signal.aborted && (await load()) && interval !== null) {
-        await visibleAfter(Math.max(interval, Math.min(pauseFactor * kept.took, 12 * interval)), signal);
+        await visibleAfter(Math.max(interval, Math.min(pauseFactor * usualDuration(), 12 * interval)), signal);
       }
     })();
     return () => controller.abort();
