@@ -70,7 +70,7 @@ internal sealed class Deployment : IDisposable
     /// <summary>The settings of the server in this process; null if the store is elsewhere.</summary>
     public ServerOptions? Server { get; }
 
-    /// <summary>The configured name of the server in this process; null if it has the default, which other instances may have too.</summary>
+    /// <summary>The configured name of the server in this process; null for the default, which other instances may share.</summary>
     public string? InstanceName { get; }
 
     /// <summary>Null with a server in this process, or with a client that the application has created.</summary>

@@ -92,6 +92,35 @@ public sealed class FailedCallTests(BothServers servers) : IAsyncLifetime
         }
     }
 
+    [Fact]
+    public async Task A_filter_that_fails_before_its_own_write_does_not_get_the_item_published()
+    {
+        var failsNext = false;
+        await _cluster.Redeploy(silo => silo.AddIncomingGrainCallFilter(async call =>
+        {
+            await call.Invoke();
+            if (call.Grain is UserGrain && Interlocked.Exchange(ref failsNext, false))
+            {
+                throw new FormatException();
+            }
+        }));
+        await Assert.ThrowsAsync<FormatException>(() => _cluster.In("a", grain =>
+        {
+            grain.Outbox.Add(grain.Stream("r"), 1);
+            failsNext = true;
+            return Task.CompletedTask;
+        }));
+
+        await _cluster.In("a", static grain =>
+        {
+            grain.Outbox.Add(grain.Stream("r"), 2);
+            return grain.State.WriteStateAsync();
+        });
+
+        await _cluster.AwaitItem("r", 2);
+        Assert.Equal([2], _cluster.ReceivedBy("r"));
+    }
+
     [Theory]
     [InlineData(WriteFault.None)]
     [InlineData(WriteFault.LostRequest)]

@@ -21,7 +21,7 @@ internal sealed class OutboxExtension(IServiceProvider services) : IStateExtensi
         services.TryAddSingleton<OutboxRules>();
         services.TryAddScoped<GranaryOutbox>(static activation => new GrainOutbox(activation));
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStateExtension, OutboxExtension>());
-        OutboxCallFilter.AddTo(services);
+        OutboxFilterOrder.AddTo(services);
     }
 
     public bool Defers<T>(StateChange<T> change)
