@@ -41,6 +41,18 @@ public sealed class RangeTests(DefaultPair pair) : ConformanceTest(pair), IClass
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Omitting_the_count_changes_nothing_if_one_key_follows_the_limit_or_only_the_count_is_wanted(bool countOnly)
+    {
+        await PutAll("a", "b", "c");
+        var request = Range("a", "z", limit: 2, countOnly: countOnly);
+        request.OmitCount = true;
+        var answer = await Same(request);
+        Assert.Equal((countOnly ? 0 : 2, 3L), (answer.Kvs.Count, answer.Count));
+    }
+
+    [Theory]
     [InlineData("b", "b")]
     [InlineData("b", "a")]
     [InlineData("b", "\0\0")]
