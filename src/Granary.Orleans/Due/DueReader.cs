@@ -23,7 +23,7 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
     private static readonly RangeOptions Page = new() { Limit = 512, KeysOnly = true, OmitsCount = true };
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
-    // A store counts all keys of a range, so a read looks only a little ahead. It looks further while it finds nothing.
+    // etcd counts all keys of a range, so a read looks only a little ahead. It looks further while it finds nothing.
     private static readonly TimeSpan MaxLookAhead = TimeSpan.FromHours(1);
 
     private readonly Channel<bool> _newKeys = NewSignal();
