@@ -5,6 +5,10 @@ image:
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+clusterSecret:
+  existingSecret: ""
+  secretKey: secret
+trustedNetwork: false
 engine: raft
 replicas: 3
 raft:
@@ -89,6 +93,7 @@ listenOnPodIP: false
 service:
   type: ClusterIP
   annotations: {}
+  extraHostNames: []
 serviceAccount:
   annotations: {}
 networkPolicy:
