@@ -1,5 +1,6 @@
 using Granary.Client;
 using Granary.Platform;
+using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -20,7 +21,12 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
         full.MayHaveHappened,
         full.InnerException);
 
-    /// <summary>Awaits a provider's write, and reports a full store.</summary>
+    /// <summary>Whether a write is too large for the server. One that is far too large is rejected by gRPC, without a reason.</summary>
+    public static bool IsOverLimit(GranaryException failure) =>
+        failure is { Reason: FailureReason.TooManyOperations or FailureReason.RequestTooLarge }
+            or { Reason: FailureReason.Other, StatusCode: StatusCode.ResourceExhausted };
+
+    /// <summary>Awaits a provider's write, and reports a full store. The error for a limit of the server gets its remedy.</summary>
     public async Task<T> Observe<T>(Task<T> write)
     {
         try
@@ -36,11 +42,17 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
 
             throw WithRemedy(exception);
         }
+        catch (GranaryException limit) when (IsOverLimit(limit))
+        {
+            var setting = limit.Reason == FailureReason.TooManyOperations
+                ? "--max-txn-ops to at least its default of 128"
+                : "--max-request-bytes to at least its default of 1.5 MiB, and above PieceBytes";
+            var remedy = $"{limit.Message}: raise the server's {setting}, or change fewer indexed values and items in one write";
+            throw new GranaryException(remedy, limit.StatusCode, limit.MayHaveHappened, limit.InnerException);
+        }
     }
 
     public void ReportLargeState(Bytes key, int bytes, long limit, string suffix) => LogLargeState(logger, key, bytes, limit, suffix);
-
-    public void ReportOversizedState(string reason, string suffix) => LogOversizedState(logger, reason, suffix);
 
     [LoggerMessage(
         1,
@@ -55,7 +67,4 @@ internal sealed partial class StoreFaultLog(ILogger<StoreFaultLog> logger)
         "The state of {Key} has {Bytes} bytes, and cannot be saved once it has more than {Limit}. Split it among grains, or for an " +
         "event-sourced grain, store its state instead of its log.{Suffix}")]
     private static partial void LogLargeState(ILogger logger, Bytes key, int bytes, long limit, string suffix);
-
-    [LoggerMessage(4, LogLevel.Error, "A grain cannot save. {Reason} An event-sourced grain retries, and its calls wait.{Suffix}")]
-    private static partial void LogOversizedState(ILogger logger, string reason, string suffix);
 }

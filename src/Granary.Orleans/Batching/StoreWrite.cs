@@ -12,6 +12,9 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
     /// <summary>A server counts a nested txn's operations together with those of the batch, and allows 128 by default.</summary>
     public const int MaxOperations = 32;
 
+    // A server's limit applies to each nested txn by itself, less the operations or conditions of the enclosing one.
+    private const int GroupOperations = 64;
+
     // For a request's tags and lengths, and for keys that are longer than the one that stands for them.
     private const int BytesPerOperation = 64;
 
@@ -25,8 +28,16 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
     /// <summary>A put that must have the same revision. It is made once for a batch, which has only writes with the same mark.</summary>
     public WriteMark? Mark { get; init; }
 
-    /// <summary>The operations of this write if it is sent alone.</summary>
-    public Operation[] MarkedThen => Mark is null ? Then : [.. Then, Mark.Put];
+    /// <summary>The operations of this write if it is sent alone. Many are nested in groups, and have no results of their own.</summary>
+    public Operation[] MarkedThen
+    {
+        get
+        {
+            // etcd's quota overlooks nested puts, so the first operation stays outside.
+            var then = Then.Length <= GroupOperations ? Then : [Then[0], .. Then[1..].Chunk(GroupOperations).Select(Group)];
+            return Mark is null ? then : [.. then, Mark.Put];
+        }
+    }
 
     public int EstimatedBytes => ValueBytes + ((If.Length + Then.Length + Else.Length) * (Key.Length + BytesPerOperation));
 
@@ -35,8 +46,20 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
 
     public static StoreWrite Put(Bytes key, Bytes value) => new(key, value.Length, Op.Put(key, value));
 
+    /// <summary>Returns null if all parts are.</summary>
+    public static StoreWrite? Combine(params ReadOnlySpan<StoreWrite?> parts)
+    {
+        StoreWrite? all = null;
+        foreach (var part in parts)
+        {
+            all = all?.With(part) ?? part;
+        }
+
+        return all;
+    }
+
     /// <summary>Adds the conditions, operations and claims of another write that has no alternative.</summary>
-    public StoreWrite With(StoreWrite part) => this with
+    public StoreWrite With(StoreWrite? part) => part is null ? this : this with
     {
         ValueBytes = ValueBytes + part.ValueBytes,
         If = [.. If, .. part.If],
@@ -44,6 +67,8 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
         Claims = [.. Claims, .. part.Claims],
         Mark = Mark ?? part.Mark,
     };
+
+    private static Operation Group(Operation[] operations) => Op.Txn([], operations, []);
 
     private static bool Puts(Operation operation) => Puts(operation.Request);
 

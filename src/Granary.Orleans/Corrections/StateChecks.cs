@@ -1,5 +1,6 @@
 using System.Reflection;
 using Granary.Client;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
@@ -14,7 +15,7 @@ namespace Granary.Orleans.Corrections;
 /// <summary>Responds to the console's requests whether a value can be a grain's state.</summary>
 /// <remarks>It changes no state. The console writes that itself, so its user's permissions apply.</remarks>
 internal sealed partial class StateChecks(
-    IGranaryClient client, IOptions<ClusterOptions> cluster, StoredStates states, DeclaredStates declared, IEnumerable<StateIndex> indexes,
+    IGranaryClient client, IOptions<ClusterOptions> cluster, StoredStates states, GrainModels models, IEnumerable<StateIndex> indexes,
     IServiceProvider services, ILogger<StateChecks> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(3);
@@ -73,9 +74,7 @@ internal sealed partial class StateChecks(
         }
 
         Bytes key = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + path;
-        if (states.Parse(key) is not { } address
-            || Array.Find(declared.Of(address.Grain), one => one.Storage == address.Storage.Name && one.Name == address.StateName)
-                is not { } state)
+        if (states.Parse(key) is not { } address || models.StateOf(address.Grain, address.Storage.Name, address.StateName) is not { } state)
         {
             return;
         }
@@ -94,7 +93,7 @@ internal sealed partial class StateChecks(
         List<(StateIndex Index, string Value)> unique = [];
         try
         {
-            if (Call(nameof(GranaryGrainStorage.Deserialize), request) is not { } state)
+            if (Call(nameof(GranaryGrainStorage.Deserialize), request.Value) is not { } state)
             {
                 return "The grain would get null as its state. Clear the state instead.";
             }

@@ -1,38 +1,27 @@
-using Granary.Orleans.Due;
+using Granary.Orleans.Activations;
 using Orleans;
-using Orleans.Runtime;
 
 namespace Granary.Orleans.Expiry;
 
 /// <summary>Ends an activation when the first of its states expires, so that its timers stop and its fields are discarded too.</summary>
-internal sealed class ExpiryTimer : IDisposable
+internal sealed class ExpiryTimer(UnitsOfWork silo) : IDisposable
 {
     public static readonly DeactivationReason Reason = new(DeactivationReasonCode.ApplicationRequested, "Its state has expired.");
 
     // A timer cannot wait much longer.
     private static readonly TimeSpan MaxDelay = TimeSpan.FromDays(40);
 
-    private readonly Dictionary<string, DateTimeOffset?> _times = new(capacity: 1);
-    private readonly TimeProvider _clock;
-    private readonly ITimer _timer;
+    private ITimer? _timer;
 
-    public ExpiryTimer(IGrainContextAccessor contexts, IServiceProvider services)
+    public void Set(UnitOfWork unit, DateTimeOffset? time)
     {
-        _clock = DueReaders.ClockOf(services);
-
         // The timer must not keep the context of the call that creates it.
         using var flow = ExecutionContext.IsFlowSuppressed() ? default : ExecutionContext.SuppressFlow();
         var never = Timeout.InfiniteTimeSpan;
-        _timer = _clock.CreateTimer(static grain => ((IGrainContext)grain!).Deactivate(Reason), contexts.GrainContext, never, never);
+        _timer ??= silo.Clock.CreateTimer(static unit => ((UnitOfWork)unit!).Deactivate(Reason), unit, never, never);
+        var left = time - silo.Clock.GetUtcNow();
+        _timer.Change(left is null ? never : TimeSpan.FromTicks(Math.Clamp(left.Value.Ticks, 0, MaxDelay.Ticks)), never);
     }
 
-    public void Set(string stateName, DateTimeOffset? time)
-    {
-        _times[stateName] = time;
-        var left = _times.Values.Min() - _clock.GetUtcNow();
-        var delay = left is null ? Timeout.InfiniteTimeSpan : TimeSpan.FromTicks(Math.Clamp(left.Value.Ticks, 0, MaxDelay.Ticks));
-        _timer.Change(delay, Timeout.InfiniteTimeSpan);
-    }
-
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _timer?.Dispose();
 }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Granary.Client;
 using Granary.Grains.Serialization;
 using Granary.Orleans;
+using Granary.Orleans.Activations;
 using Granary.Orleans.Clustering;
 using Granary.Orleans.Corrections;
 using Granary.Orleans.Directories;
@@ -90,7 +91,7 @@ public static class GranaryHostingExtensions
             services.GetRequiredService<IOptions<ClusterOptions>>(),
             services.GetRequiredService<IActivatorProvider>(),
             services.GetRequiredService<StoreFaultLog>(),
-            services.GetServices<IStateExtension>()));
+            services.GetRequiredService<UnitsOfWork>().Of));
         GrainStates.AddTo(builder.Services);
         builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, StateChecks>());
         PlainStart.AddTo(builder.Services);

@@ -1,10 +1,12 @@
 using System.Runtime.CompilerServices;
 using Granary.Orleans;
+using Granary.Orleans.Due;
 using Granary.Orleans.Expiry;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Queries;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Runtime;
 
 namespace Orleans.Hosting;
@@ -53,7 +55,8 @@ public static class GranaryIndexExtensions
     {
         ArgumentNullException.ThrowIfNull(silo);
         Add(silo.Services, expiry.Index);
-        ExpiryExtension.AddTo(silo.Services, expiry);
+        silo.Services.AddSingleton(expiry).TryAddScoped<ExpiryTimer>();
+        DueReaders.Add(silo.Services, host => ActivatorUtilities.CreateInstance<ExpiringStates>(host, expiry));
         return silo;
     }
 
@@ -70,9 +73,8 @@ public static class GranaryIndexExtensions
         if (declared.Count == 0)
         {
             services.AddSingleton<StateContents>().AddSingleton<StateFollower>().AddSingleton<IndexEntries>().AddSingleton<IndexReader>();
-            services.AddSingleton<IndexCoverage>().AddSingleton<IndexDefinitions>().AddSingleton<ReleasedIndexes>();
-            services.AddSingleton<CoveredStates>();
-            services.AddSingleton<IStateExtension, IndexExtension>().AddSingleton<IndexMaintenance>().AddSingleton<IndexSources>();
+            services.AddSingleton<IndexDefinitions>().AddSingleton<ReleasedIndexes>().AddSingleton<CoveredStates>();
+            services.AddSingleton<IndexWriter>().AddSingleton<IndexMaintenance>().AddSingleton<IndexSources>();
             services.AddHealthChecks().AddCheck<IndexHealthCheck>(IndexHealthCheck.Name);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => provider.GetService<StoredStates>() is not null
                 ? provider.GetRequiredService<IndexMaintenance>()

@@ -58,11 +58,6 @@ internal sealed partial class IndexMaintenance(
 
     private Task Choose(CancellationToken cancellationToken)
     {
-        foreach (var index in indexes)
-        {
-            services.GetRequiredService<IndexCoverage>().Require(index);
-        }
-
         return Retry(ChooseAll, cancellationToken);
 
         async Task<IndexRecord[]> ChooseAll()

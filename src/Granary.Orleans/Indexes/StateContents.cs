@@ -4,6 +4,7 @@ using System.Reflection;
 using System.Text;
 using System.Text.RegularExpressions;
 using Granary.Client;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.Logging;
 using Orleans.Serialization.TypeSystem;
@@ -14,7 +15,7 @@ namespace Granary.Orleans.Indexes;
 /// <remarks>The grain class declares a state's type, or else the stored JSON names it.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no wait handle.")]
 internal sealed partial class StateContents(
-    DeclaredStates declared, StoredStates states, TypeResolver resolver, ILogger<StateContents> logger)
+    GrainModels models, StoredStates states, TypeResolver resolver, ILogger<StateContents> logger)
 {
     private const int HeadBytes = 2048;
 
@@ -35,18 +36,7 @@ internal sealed partial class StateContents(
             : null;
 
     /// <summary>Returns the type that the grain's class declares for a state, or null.</summary>
-    public Type? DeclaredTypeOf(StateAddress address)
-    {
-        foreach (var state in declared.Of(address.Grain))
-        {
-            if (state.Name == address.StateName && state.Storage == address.Storage.Name)
-            {
-                return state.Type;
-            }
-        }
-
-        return null;
-    }
+    public Type? DeclaredTypeOf(StateAddress address) => models.StateOf(address.Grain, address.Storage.Name, address.StateName)?.Type;
 
     /// <summary>Returns null if the type is unknown, or if only the state's chunks can tell.</summary>
     public Type? TypeOf(StateAddress address, Bytes value) => DeclaredTypeOf(address)
@@ -87,7 +77,7 @@ internal sealed partial class StateContents(
     [GeneratedRegex("""^\s*\{\s*("\$id":\s*"1",\s*)?"\$type":\s*"(?<name>[^"]*)""")]
     private static partial Regex TypeProperty();
 
-    private static object? Read<T>(GranaryGrainStorage storage, KeyValue stored) => storage.Deserialize<T>(stored);
+    private static object? Read<T>(GranaryGrainStorage storage, KeyValue stored) => storage.Deserialize<T>(stored.Value);
 
     private static StateValues[] Unreadable(StateIndex[] indexes, KeyValue stored, string error) =>
         Array.ConvertAll(indexes, _ => new StateValues(stored.ModRevision, []) { Error = error, IsUnreadable = true });

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using Granary.Orleans.Grains;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
@@ -80,7 +81,7 @@ internal sealed class StateIndex
     /// <summary>Whether what is stored with a type can be or contain a state of this index.</summary>
     public bool MayCover(Type stored)
     {
-        var content = StoredTypes.ContentOf(stored);
+        var content = DeclaredState.ContentOf(stored);
         return content.IsAssignableTo(StateType) || content.IsAssignableFrom(StateType) || (StateType.IsInterface && content.IsAbstract);
     }
 
@@ -89,7 +90,7 @@ internal sealed class StateIndex
     public Dictionary<string, object> ValuesOf(object? stored)
     {
         Dictionary<string, object> values = [];
-        if (StoredTypes.Unwrap(stored) is not { } state || !StateType.IsInstanceOfType(state))
+        if (DeclaredState.Unwrap(stored) is not { } state || !StateType.IsInstanceOfType(state))
         {
             return values;
         }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Granary.Client;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Moving;
 using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
@@ -17,7 +18,7 @@ public sealed class GranaryMove
     private readonly IServiceProvider _services;
     private readonly IGranaryClient _client;
     private readonly MoveKeys _keys;
-    private readonly GrainClasses _classes;
+    private readonly GrainModels _classes;
     private readonly MovedStorages _storages;
     private readonly OldListings _listings;
     private readonly GranaryMoveOptions _options;
@@ -28,7 +29,7 @@ public sealed class GranaryMove
         _services = services;
         _client = services.GetRequiredService<IGranaryClient>();
         _keys = services.GetRequiredService<MoveKeys>();
-        _classes = services.GetRequiredService<GrainClasses>();
+        _classes = services.GetRequiredService<GrainModels>();
         _storages = services.GetRequiredService<MovedStorages>();
         _listings = services.GetRequiredService<OldListings>();
         _options = services.GetRequiredService<GranaryMoveOptions>();
@@ -163,7 +164,7 @@ public sealed class GranaryMove
     private async Task<bool> Move(GrainId grain, bool hasUnlisted, CancellationToken cancellationToken)
     {
         var states = _classes.StatesOf(grain);
-        if (states.Length == 0 || (hasUnlisted && _classes.HasStateFactory(grain.Type)))
+        if (states.Length == 0 || (hasUnlisted && _classes.Of(grain.Type)!.HasStateFactory))
         {
             throw new InvalidOperationException(
                 "No grain class of this silo declares all its states. Call the grain instead, which moves them, and leave it out.");

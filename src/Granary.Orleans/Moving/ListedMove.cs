@@ -42,8 +42,7 @@ internal sealed class ListedMove
         _isUnfinished = When.IsMissing(_keys.Finished(storages.Data));
         var pieceBytes = services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(storages.Name).PieceBytes;
         var options = new GranaryGrainStorageOptions { PieceBytes = pieceBytes, GrainStorageSerializer = new Verbatim() };
-        var noExtensions = Array.Empty<IStateExtension>();
-        _verbatim = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, storages.Name, options, noExtensions);
+        _verbatim = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, storages.Name, options);
     }
 
     public async Task Run(long expected, ILogger logger, CancellationToken cancellationToken)

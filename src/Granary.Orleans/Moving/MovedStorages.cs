@@ -1,3 +1,5 @@
+using Granary.Orleans.Grains;
+using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Storage;
@@ -18,6 +20,11 @@ internal sealed class MovedStorages(IReadOnlyList<string> names, OldProviders ol
         .Select(static service => service.ServiceKey)
         .OfType<string>()
         .Distinct();
+
+    /// <summary>Returns the storages in which the application's classes declare states.</summary>
+    public static IEnumerable<string> DeclaredIn(GrainModels classes) => classes.All
+        .Where(static model => !model.Class.IsFromOrleans())
+        .SelectMany(static model => model.States.Select(static state => state.Storage));
 
     /// <summary>Returns null for the reminders, and for a storage that does not move.</summary>
     public StoragePair? Find(string? name) => All.FirstOrDefault(storage => storage.Name == name);

@@ -26,7 +26,7 @@ namespace Granary.Orleans.Moving;
 /// </remarks>
 internal sealed class MovingGrainStorage(
     StoragePair storages, IGranaryClient client, MoveKeys keys, OldStoreUsage usage, StoreFaultLog faults)
-    : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>
+    : IGranaryStorage, ILifecycleParticipant<ISiloLifecycle>
 {
     /// <summary>Of a state that is served from the old provider.</summary>
     public const string UnmovedETag = "unmoved";
@@ -36,6 +36,8 @@ internal sealed class MovingGrainStorage(
 
     // For a grain's state object, the tombstone key of the state that it has found missing.
     private readonly ConditionalWeakTable<object, string> _misses = [];
+
+    public bool Serves(string storage) => storages.Own.Serves(storage);
 
     // Orleans finds a provider's start-up code through the provider's name, which this instance has taken over.
     public void Participate(ISiloLifecycle lifecycle) => (storages.Old as ILifecycleParticipant<ISiloLifecycle>)?.Participate(lifecycle);
@@ -190,5 +192,5 @@ internal sealed class MovingGrainStorage(
         && !storages.Old.GetType().IsFromOrleans()
         && storages.Old is not GranaryGrainStorage
         && state.ETag is { Length: > 0 }
-        && !storages.Serializer.Serialize(state.State).ToMemory().Span.SequenceEqual(storages.Own.SerializeNew<T>().ToMemory().Span);
+        && !storages.Serializer.Serialize(state.State).ToMemory().Span.SequenceEqual(storages.Own.Serialize(storages.Own.New<T>()).Span);
 }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
@@ -16,7 +17,7 @@ internal sealed class OldListings(
     GranaryMoveOptions options,
     MovedStorages storages,
     OldProviders old,
-    GrainClasses classes,
+    GrainModels classes,
     IServiceProvider services)
 {
     private readonly ConcurrentDictionary<string, OldStates?> _known = new();

@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Orleans.Activations;
 using Granary.Orleans.Clustering;
 using Granary.Orleans.Reminders;
 using Granary.Orleans.Storage;
@@ -46,12 +47,13 @@ internal sealed class OldProviders : IAsyncDisposable, IDisposable
     public StoragePair? Storage(string name)
     {
         var options = _services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(name);
-        if (Choose<IGrainStorage, GranaryGrainStorage>(name, name, options, Array.Empty<IStateExtension>()) is not { } old)
+        if (Choose<IGrainStorage, GranaryGrainStorage>(name, name, options) is not { } old)
         {
             return null;
         }
 
-        var own = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(_services, name, options);
+        UnitSource units = _services.GetRequiredService<UnitsOfWork>().Of;
+        var own = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(_services, name, options, units);
         return new StoragePair(name, own, options.GrainStorageSerializer, old) { OldOptions = OptionsOf(old, name) };
     }
 

@@ -1,7 +1,6 @@
 using Granary.Client;
-using Granary.Orleans.Moving.Listing;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Moving.Phases;
-using Granary.Orleans.Storage;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -20,8 +19,7 @@ internal sealed class PlainStart(IOptions<ClusterMembershipOptions> membership, 
     public static void AddTo(IServiceCollection services)
     {
         services.TryAddSingleton<MoveKeys>();
-        services.TryAddSingleton<DeclaredStates>();
-        services.TryAddSingleton<GrainClasses>();
+        GrainModels.AddTo(services);
         services.TryAddSingleton(provider => ActivatorUtilities.CreateInstance<StartVerdicts>(provider, services));
         services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, PlainStart>());
     }

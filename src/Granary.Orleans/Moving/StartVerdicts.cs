@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Reminders;
@@ -13,7 +14,7 @@ namespace Granary.Orleans.Moving;
 /// <summary>Applies the <see cref="MoveRules"/> to the providers of this silo.</summary>
 internal sealed class StartVerdicts(IServiceCollection registrations, IGranaryClient client, MoveKeys keys, IServiceProvider services)
 {
-    private GrainClasses Classes => services.GetRequiredService<GrainClasses>();
+    private GrainModels Classes => services.GetRequiredService<GrainModels>();
 
     /// <summary>Returns the verdicts on the providers that this start moves, and refuses the start for any provider.</summary>
     /// <param name="progress">The store's record.</param>
@@ -54,8 +55,9 @@ internal sealed class StartVerdicts(IServiceCollection registrations, IGranaryCl
         && RoleOf(data, oldType: null) is ProviderRole.Other or ProviderRole.Missing
         && (services.GetKeyedService<IGrainStorage>(name) is not { } provider || !OldProviders.IsVolatile(provider)));
 
-    private IEnumerable<MovedData> Known() =>
-        MovedStorages.NamesIn(registrations).Union(Classes.Storages).Select(static name => new MovedData(name)).Append(MovedData.Reminders);
+    private IEnumerable<MovedData> Known() => MovedStorages.NamesIn(registrations).Union(MovedStorages.DeclaredIn(Classes))
+        .Select(static name => new MovedData(name))
+        .Append(MovedData.Reminders);
 
     // Returns null if this silo has no use for the data.
     private ProviderRole? RoleOf(MovedData data, string? oldType)
@@ -64,14 +66,18 @@ internal sealed class StartVerdicts(IServiceCollection registrations, IGranaryCl
         object? provider = name is null ? services.GetService<IReminderTable>() : services.GetKeyedService<IGrainStorage>(name);
         if (provider is null)
         {
-            var isUsed = name is not null && Classes.Storages.Contains(name);
+            var isUsed = name is not null && MovedStorages.DeclaredIn(Classes).Contains(name);
             return isUsed ? ProviderRole.Missing : null;
         }
 
-        // A class of the application may wrap Granary's provider.
-        var hasOwn = name is null || services.GetServices<GranaryStorageName>().Contains(new GranaryStorageName(name));
-        var isWrapper = hasOwn && provider.GetType().FullName != oldType && !provider.GetType().IsFromOrleans();
-        return provider is GranaryGrainStorage or GranaryReminderTable || isWrapper ? ProviderRole.Granary : ProviderRole.Other;
+        if (name is not null)
+        {
+            return provider is GranaryGrainStorage || Classes.IsInGranary(name) ? ProviderRole.Granary : ProviderRole.Other;
+        }
+
+        // A class of the application may wrap Granary's reminder table.
+        var isWrapper = provider.GetType().FullName != oldType && !provider.GetType().IsFromOrleans();
+        return provider is GranaryReminderTable || isWrapper ? ProviderRole.Granary : ProviderRole.Other;
     }
 }
 

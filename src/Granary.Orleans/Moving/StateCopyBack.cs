@@ -1,6 +1,7 @@
 using System.Reflection;
 using Granary.Client;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Storage;
@@ -19,7 +20,7 @@ internal sealed partial class StateCopyBack(
     StoragePair storages,
     IGranaryClient client,
     MoveKeys keys,
-    DeclaredStates declared,
+    GrainModels models,
     TypeConverter types,
     IActivatorProvider activators,
     ILogger<StateCopyBack> logger)
@@ -71,8 +72,7 @@ internal sealed partial class StateCopyBack(
         }
     }
 
-    private Type? DeclaredType(StoredState state) =>
-        Array.Find(declared.Of(state.Grain), one => one.Storage == storages.Name && one.Name == state.Name)?.Type;
+    private Type? DeclaredType(StoredState state) => models.StateOf(state.Grain, storages.Name, state.Name)?.Type;
 
     private async Task<Type> TypeInTombstone(StoredState state, CancellationToken cancellationToken) =>
         Resolve((await _batcher.Get(state.Stored.Key, cancellationToken))?.Value.ToString());

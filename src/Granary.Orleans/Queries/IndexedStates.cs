@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Granary.Client;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
 
@@ -94,7 +95,7 @@ internal sealed class IndexedStates<TState>(IndexSources sources, StateIndex ind
         var content = sources.Contents.Deserialize(index, address, stored);
         try
         {
-            return index.ValuesOf(content).ContainsKey(value) ? StoredTypes.Unwrap(content) : null;
+            return index.ValuesOf(content).ContainsKey(value) ? DeclaredState.Unwrap(content) : null;
         }
         catch (ArgumentException exception)
         {

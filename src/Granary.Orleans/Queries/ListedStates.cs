@@ -21,7 +21,7 @@ internal sealed class ListedStates<TState>(
         foreach (var (i, (key, address)) in listed.Index())
         {
             var hasState = read.WithStates && address is not null && await stored.MoveNextAsync();
-            var state = hasState ? address!.Describing(() => address.Storage.Deserialize<TState>(stored.Current!)) : default;
+            var state = hasState ? address!.Describing(() => address.Storage.Deserialize<TState>(stored.Current!.Value)) : default;
             var found = address is null ? null : new FoundState<TState>(address.Grain, address.StateName, state);
             yield return new SourceItem<TState>(key, found, page.HasMore || i < listed.Count - 1);
         }

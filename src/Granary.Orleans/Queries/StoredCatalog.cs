@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
@@ -20,7 +21,8 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
     public (IStateSource<TState> Source, KeyRange Range) List<TState>(Type grainClass, string keyPrefix, string? stateName)
     {
         var type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grainClass);
-        var declared = services.GetRequiredService<DeclaredStates>().Of(GrainId.Create(type, "any"));
+        var models = services.GetRequiredService<GrainModels>();
+        var declared = models.StatesOf(GrainId.Create(type, "any"));
         if (Array.FindAll(declared, one => one.Type == typeof(TState) && one.Name == (stateName ?? one.Name)) is not [var state])
         {
             var all = string.Join(", ", declared.Select(static one => $"{one.Type.Name} '{one.Name}'").DefaultIfEmpty("none"));
@@ -28,12 +30,12 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
                 $"Name a grain class and exactly one of its states, by type and by {nameof(stateName)}. {grainClass.Name} has: {all}.");
         }
 
-        var states = services.GetRequiredService<StoredStates>();
-        if (!states.IsInGranary(state.Storage))
+        if (!models.IsInGranary(state.Storage))
         {
             throw new ArgumentException($"The state of {grainClass.Name} is in the storage '{state.Storage}', which is not Granary's.");
         }
 
+        var states = services.GetRequiredService<StoredStates>();
         var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), state.Storage, keyPrefix);
         return (source, KeyRange.Prefix(states.FolderOf(state.Storage, state.Name, type) + keyPrefix));
     }

@@ -1,3 +1,4 @@
+using Granary.Orleans.Activations;
 using Granary.Orleans.Due;
 using Granary.Orleans.Internals;
 using Granary.Orleans.Queues;
@@ -39,7 +40,8 @@ public static class GranaryQueueStreams
             OrleansInternals.PubSub.Check(builder.Services);
             builder.AddPersistentStreams(name, AdapterOf, static streams => streams.ConfigurePullingAgent(AgentOptions.Configure));
             AddFirst<IOutgoingGrainCallFilter, AgentCallFilter>(builder.Services);
-            OutboxExtension.AddTo(builder.Services);
+            UnitsOfWork.AddTo(builder.Services);
+            builder.Services.TryAddScoped<GranaryOutbox, GrainOutbox>();
             AddSubscribers(builder.Services);
             DueReaders.Add(builder.Services, host => host.GetRequiredKeyedService<QueueServices>(name).Scheduled);
         }
@@ -58,7 +60,6 @@ public static class GranaryQueueStreams
         SubscriptionStorage.AddTo(services);
         services.TryAddSingleton<SubscriberRecords>();
         services.TryAddSingleton(static host => new QueueSubscribers(host.GetRequiredService<SubscriberRecords>()));
-        services.TryAddEnumerable(ServiceDescriptor.Transient<IConfigurationValidator, HandlerCheck>());
         services.TryAddKeyedTransient<IGrainExtension>(typeof(IHandlerExtension), static (activation, _) =>
             new HandlerExtension(activation.GetRequiredService<IGrainContextAccessor>().GrainContext));
     }

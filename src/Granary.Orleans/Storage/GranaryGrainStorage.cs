@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Orleans.Activations;
 using Granary.Orleans.Batching;
 using Microsoft.Extensions.Options;
 using Orleans;
@@ -12,16 +13,13 @@ namespace Granary.Orleans.Storage;
 /// <summary>Stores each grain state as the value of a key, with the mod revision as its ETag.</summary>
 /// <remarks>
 /// A state that is too large for one request has an empty value, and a second key that refers to its <see cref="StateChunks"/>. Reads and
-/// writes first assume that a state has none.
+/// writes first assume that a state has none. A <see cref="UnitOfWork"/> decides what else a txn has. Without <c>units</c>, the provider
+/// changes only the states, which the indexes then take for those of a foreign writer.
 /// </remarks>
 internal sealed class GranaryGrainStorage(
     string name, GranaryGrainStorageOptions options, IGranaryClient client, IOptions<ClusterOptions> cluster, IActivatorProvider activators,
-    StoreFaultLog faults, IEnumerable<IStateExtension>? extensions = null) : IGrainStorage
+    StoreFaultLog faults, UnitSource? units = null) : IGranaryStorage
 {
-    // Each further attempt needs a unique value to have been released in between.
-    private const int MaxAttempts = 10;
-
-    private readonly IStateExtension[] _extensions = [.. extensions ?? []];
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
     private readonly StateSizeLimit _sizeLimit = new(options.PieceBytes, faults);
 
@@ -35,6 +33,8 @@ internal sealed class GranaryGrainStorage(
     /// <summary>Returns the prefix of all grain state of a service.</summary>
     public static string PrefixOf(string serviceId) => $"orleans/{Uri.EscapeDataString(serviceId)}/storage/";
 
+    public bool Serves(string storage) => storage == name && units is not null;
+
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ReadStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
@@ -47,9 +47,9 @@ internal sealed class GranaryGrainStorage(
     /// <summary>Reads a state even if it has expired. A read for a grain must be followed by <see cref="ReportRead"/>.</summary>
     public async Task ReadStored<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
-        if (await Read(KeysOf(stateName, grainId).State, cancellationToken) is { } stored)
+        if (await Read(KeyOf(stateName, grainId), cancellationToken) is { } stored)
         {
-            grainState.State = Deserialize<T>(stored);
+            grainState.State = Deserialize<T>(stored.Value);
             grainState.ETag = ETags.Of(stored.ModRevision);
             grainState.RecordExists = true;
         }
@@ -62,21 +62,18 @@ internal sealed class GranaryGrainStorage(
     public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         WriteStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
-    public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
-    {
-        var keys = KeysOf(stateName, grainId);
-        return IsDeferred(new StateChange<T>(this, keys.State, stateName, grainId, grainState, ChangeKind.Write))
-            ? Task.CompletedTask
-            : Write(keys, grainId, grainState, ChangeKind.Write, cancellationToken);
-    }
+    public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken) =>
+        units?.Invoke(grainId, grainState, typeof(T)).Store(this, stateName, grainState, isClear: false, part: null, cancellationToken)
+        ?? WriteStateAsync(stateName, grainId, grainState, guards: [], cancellationToken);
 
-    /// <summary>Stores a moved state. It also throws <see cref="InconsistentStateException"/> if a guard does not hold.</summary>
-    public Task WriteStateAsync<T>(
+    /// <summary>Stores only a state. It also throws <see cref="InconsistentStateException"/> if a guard does not hold.</summary>
+    public async Task WriteStateAsync<T>(
         string stateName, GrainId grainId, IGrainState<T> grainState, Condition[] guards, CancellationToken cancellationToken)
     {
-        var keys = KeysOf(stateName, grainId);
-        var guarded = keys.With(new StoreWrite(keys.State, ValueBytes: 0) { If = guards });
-        return Write(guarded, grainId, grainState, ChangeKind.Move, cancellationToken);
+        var key = KeyOf(stateName, grainId);
+        var guarded = new StoreWrite(key, ValueBytes: 0) { If = guards };
+        grainState.ETag = ETags.Of(await Put(key, grainState.ETag, Serialize(grainState.State), guarded, cancellationToken));
+        grainState.RecordExists = true;
     }
 
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -85,35 +82,35 @@ internal sealed class GranaryGrainStorage(
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken) =>
         Clear(stateName, grainId, grainState, part: null, cancellationToken);
 
-    /// <summary>Clears a state in one txn with another write. Returns false if an extension has deferred the clear.</summary>
+    /// <summary>Clears a state in one txn with another write. Returns false if a handler's txn does that later.</summary>
     public async Task<bool> Clear<T>(
         string stateName, GrainId grainId, IGrainState<T> grainState, StoreWrite? part, CancellationToken cancellationToken)
     {
-        var keys = KeysOf(stateName, grainId) with { Further = part };
-        var change = new StateChange<T>(this, keys.State, keys.Name, grainId, grainState, ChangeKind.Clear);
-        if (IsDeferred(change))
+        if (units is not null)
         {
-            grainState.State = activators.GetActivator<T>().Create();
-            grainState.RecordExists = false;
-            return false;
+            return await units(grainId, grainState, typeof(T)).Store(this, stateName, grainState, isClear: true, part, cancellationToken);
         }
 
-        var further = Begin(change);
-        if (grainState.ETag is null && further?.Exists(static one => one.MustHappenOnce) is true)
-        {
-            // Clearing a missing state leaves no trace that would settle an unknown outcome, so an empty one is written first.
-            Reset(grainState);
-            await Write(keys, grainId, grainState, ChangeKind.Placeholder, cancellationToken);
-            further = Begin(change);
-        }
-
-        var etag = grainState.ETag;
-        keys = further is null ? keys : await Prepare(keys, further, cancellationToken);
-        await Replace(keys, etag, new StoreWrite(keys.State, ValueBytes: 0, Op.Delete(keys.State)), cancellationToken);
-        further?.ForEach(static one => one.OnStored(etag: null));
+        await Delete(KeyOf(stateName, grainId), grainState.ETag, part, cancellationToken);
         Reset(grainState);
         return true;
     }
+
+    /// <summary>Replaces the state that has an ETag, in one txn with other writes. Returns the revision.</summary>
+    /// <exception cref="InconsistentStateException">The state has another ETag, or a condition of the others does not hold.</exception>
+    public Task<long> Put(Bytes key, string? etag, ReadOnlyMemory<byte> value, StoreWrite? others, CancellationToken cancellationToken)
+    {
+        // A large state leaves the request to the others.
+        var sharesRequest = value.Length <= options.PieceBytes / 8 || value.Length + (others?.EstimatedBytes ?? 0) <= options.PieceBytes;
+        var keys = new StateKeys(key, others);
+        return faults.Observe(sharesRequest
+            ? Replace(keys, etag, StoreWrite.Put(key, value), cancellationToken)
+            : WriteInChunks(keys, etag, value, cancellationToken));
+    }
+
+    /// <inheritdoc cref="Put"/>
+    public Task<long> Delete(Bytes key, string? etag, StoreWrite? others, CancellationToken cancellationToken) =>
+        faults.Observe(Replace(new StateKeys(key, others), etag, new StoreWrite(key, ValueBytes: 0, Op.Delete(key)), cancellationToken));
 
     /// <summary>Returns a state's key-value, with the content of its chunks if it has any.</summary>
     public async Task<KeyValue?> Read(Bytes key, CancellationToken cancellationToken)
@@ -148,100 +145,27 @@ internal sealed class GranaryGrainStorage(
         }
     }
 
-    public T? Deserialize<T>(KeyValue stored) => StateDeserialization.Read<T>(options, new BinaryData(stored.Value.Memory));
-
-    /// <summary>Returns a new state of a type, as this provider would store it.</summary>
-    public BinaryData SerializeNew<T>() => options.GrainStorageSerializer.Serialize(activators.GetActivator<T>().Create());
+    public T? Deserialize<T>(Bytes value) => StateDeserialization.Read<T>(options, new BinaryData(value.Memory));
 
     public ReadOnlyMemory<byte> Serialize<T>(T state) => options.GrainStorageSerializer.Serialize(state).ToMemory();
 
-    /// <inheritdoc cref="IStateExtension.OnRead"/>
-    public async Task ReportRead<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
-    {
-        var read = new StateChange<T>(this, KeyOf(stateName, grainId), stateName, grainId, grainState, ChangeKind.Read);
-        foreach (var extension in _extensions)
-        {
-            await extension.OnRead(read);
-        }
-    }
+    /// <summary>Returns the state of a grain that has stored none.</summary>
+    public T New<T>() => activators.GetActivator<T>().Create();
+
+    /// <inheritdoc cref="UnitOfWork.OnRead"/>
+    public Task ReportRead<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        units?.Invoke(grainId, memory: null, typeof(T)).OnRead(this, stateName, grainState) ?? Task.CompletedTask;
 
     public string KeyOf(string stateName, GrainId grainId) => $"{Prefix}{Uri.EscapeDataString(stateName)}/{grainId}/state";
-
-    private static async Task<StateKeys> Prepare(StateKeys keys, List<IFurtherOperations> further, CancellationToken cancellationToken)
-    {
-        foreach (var one in further)
-        {
-            keys = keys.With(await one.Prepare(cancellationToken));
-        }
-
-        return keys;
-    }
 
     private static Condition IsCurrent(StateKeys keys, string? etag) =>
         etag is null ? When.IsMissing(keys.State) : When.ModRevision(keys.State) == ETags.Revision(etag);
 
     private void Reset<T>(IGrainState<T> grainState)
     {
-        grainState.State = activators.GetActivator<T>().Create();
+        grainState.State = New<T>();
         grainState.ETag = null;
         grainState.RecordExists = false;
-    }
-
-    private bool IsDeferred<T>(StateChange<T> change)
-    {
-        foreach (var extension in _extensions)
-        {
-            if (extension.Defers(change))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
-
-    private List<IFurtherOperations>? Begin<T>(StateChange<T> change)
-    {
-        List<IFurtherOperations>? further = null;
-        foreach (var extension in _extensions)
-        {
-            if (extension.Begin(change) is { } operations)
-            {
-                further ??= [];
-                further.Add(operations);
-            }
-        }
-
-        return further;
-    }
-
-    private async Task Write<T>(StateKeys keys, GrainId grainId, IGrainState<T> state, ChangeKind kind, CancellationToken cancellationToken)
-    {
-        var etag = state.ETag;
-        var further = Begin(new StateChange<T>(this, keys.State, keys.Name, grainId, state, kind));
-        var value = Serialize(state.State);
-        keys = further is null ? keys : await Prepare(keys, further, cancellationToken);
-        for (var attempt = 1; ; attempt++)
-        {
-            try
-            {
-                var writing = value.Length <= options.PieceBytes
-                    ? Replace(keys, etag, StoreWrite.Put(keys.State, value), cancellationToken)
-                    : WriteInChunks(keys, etag, value, cancellationToken);
-                state.ETag = ETags.Of(await faults.Observe(writing));
-                state.RecordExists = true;
-                further?.ForEach(one => one.OnStored(state.ETag));
-                return;
-            }
-            catch (InconsistentStateException conflict) when (further is not null && conflict.StoredEtag == etag)
-            {
-                var mayRetry = await Task.WhenAll(further.Select(one => one.ResolveConflict(cancellationToken)));
-                if (!mayRetry.Contains(true) || attempt == MaxAttempts)
-                {
-                    throw;
-                }
-            }
-        }
     }
 
     private async Task<long> Replace(StateKeys keys, string? etag, StoreWrite write, CancellationToken cancellationToken)
@@ -250,7 +174,7 @@ internal sealed class GranaryGrainStorage(
         var isOverwrite = etag is not null && write.ValueBytes > 0;
         var hasNoChunks = isOverwrite ? When.Value(keys.State) != default(Bytes) : When.IsMissing(keys.Reference);
         write = write with { If = [IsCurrent(keys, etag), hasNoChunks] };
-        var replaced = await _batcher.Write(keys.Further is null ? write : write.With(keys.Further), cancellationToken);
+        var replaced = await _batcher.Write(write.With(keys.Others), cancellationToken);
         return replaced.HasSucceeded
             ? replaced.Revision
             : await ReplaceChunks(keys, etag, client.Txn().Then(write.Then).Then(Op.Delete(keys.Reference)), cancellationToken);
@@ -258,7 +182,7 @@ internal sealed class GranaryGrainStorage(
 
     private async Task<long> WriteInChunks(StateKeys keys, string? etag, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        await _sizeLimit.Check(keys.State, value.Length, cancellationToken);
+        _sizeLimit.Check(keys.State, value.Length);
         return await Chunks.Write(keys.State, value, Commit, cancellationToken);
 
         Task<long> Commit(Txn txn, string reference) =>
@@ -275,8 +199,8 @@ internal sealed class GranaryGrainStorage(
         }
 
         var replaced = await txn
-            .If([IsCurrent(keys, etag), When.ModRevision(keys.Reference) == (reference?.ModRevision ?? 0), .. keys.Further?.If ?? []])
-            .Then(keys.Further?.MarkedThen ?? [])
+            .If([IsCurrent(keys, etag), When.ModRevision(keys.Reference) == (reference?.ModRevision ?? 0), .. keys.Others?.If ?? []])
+            .Then(keys.Others?.MarkedThen ?? [])
             .Else(Op.Range(keys.State, new RangeOptions { KeysOnly = true }))
             .CommitAsync(cancellationToken);
         if (!replaced.HasSucceeded)
@@ -289,17 +213,20 @@ internal sealed class GranaryGrainStorage(
         return replaced.Revision;
     }
 
-    private StateKeys KeysOf(string stateName, GrainId grainId) => new(KeyOf(stateName, grainId)) { Name = stateName };
-
-    private readonly record struct StateKeys(Bytes State)
+    /// <param name="State">The key of a state.</param>
+    /// <param name="Others">Conditions and operations on other keys, which belong to the txn that replaces it.</param>
+    private readonly record struct StateKeys(Bytes State, StoreWrite? Others = null)
     {
-        public string Name { get; init; } = "";
-
         public Bytes Reference => (byte[])[.. State.Span[..^"state".Length], .. "pieces"u8];
-
-        /// <summary>Conditions and operations on other keys, which belong to the txn that replaces the state.</summary>
-        public StoreWrite? Further { get; init; }
-
-        public StateKeys With(StoreWrite part) => this with { Further = Further?.With(part) ?? part };
     }
 }
+
+/// <summary>A provider of Granary's own.</summary>
+internal interface IGranaryStorage : IGrainStorage
+{
+    /// <summary>Whether it keeps the states of a storage of that name in the silo's store, each through its unit of work.</summary>
+    bool Serves(string storage);
+}
+
+/// <inheritdoc cref="UnitsOfWork.Of"/>
+internal delegate UnitOfWork UnitSource(GrainId grain, object? memory, Type stored);

@@ -1,4 +1,5 @@
 using Granary.Grains.Serialization;
+using Granary.Orleans.Activations;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
@@ -18,9 +19,8 @@ internal static class GranaryStorageServices
         AddOptions(services);
         services.TryAddSingleton<StoreFaultLog>();
         RecoveryWatch.AddTo(services);
-        services.TryAddSingleton<DeclaredStates>();
+        UnitsOfWork.AddTo(services);
         services.TryAddSingleton<StoredStates>();
-        services.AddSingleton(new GranaryStorageName(name));
     }
 
     /// <summary>Gives the options of each name their default serializer.</summary>
@@ -32,6 +32,3 @@ internal static class GranaryStorageServices
             DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>());
     }
 }
-
-/// <summary>Registered once for each grain storage that keeps its states in Granary.</summary>
-internal sealed record GranaryStorageName(string Name);

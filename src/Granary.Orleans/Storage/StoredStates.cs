@@ -4,7 +4,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
-using Orleans.Storage;
 
 namespace Granary.Orleans.Storage;
 
@@ -20,11 +19,6 @@ internal sealed class StoredStates(
     /// <inheritdoc cref="IMoveStatus.Obstacle"/>
     public ValueTask<string?> MoveObstacle(CancellationToken cancellationToken) =>
         services.GetService<IMoveStatus>()?.Obstacle(cancellationToken) ?? default;
-
-    /// <summary>The application may wrap the provider, or replace it with one of Orleans' own by a later registration.</summary>
-    public bool IsInGranary(string storage) => services.GetServices<GranaryStorageName>().Contains(new GranaryStorageName(storage))
-        && services.GetKeyedService<IGrainStorage>(storage)?.GetType().Assembly.FullName?.StartsWith("Orleans.", StringComparison.Ordinal)
-            is not true;
 
     /// <summary>Returns the prefix of one state of all grains of a type.</summary>
     public string FolderOf(string storage, string stateName, GrainType type) =>
@@ -53,7 +47,7 @@ internal sealed class StoredStates(
     private GranaryGrainStorage ReaderOf(string name) => _readers.GetOrAdd(name, static (name, self) => self.CreateReader(name), this);
 
     private GranaryGrainStorage CreateReader(string name) =>
-        ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, name, options.Get(name), Array.Empty<IStateExtension>());
+        ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, name, options.Get(name));
 }
 
 internal sealed record StateAddress(GranaryGrainStorage Storage, string StateName, GrainId Grain)

@@ -1,5 +1,6 @@
 using Granary.Client;
 using Granary.Client.Connections;
+using Granary.Orleans.Activations;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -21,6 +22,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
     private readonly Func<WatchUpdate, Task> _onNext;
     private readonly Func<Exception, Task> _onEnd;
     private readonly CancellationTokenSource _ending = new();
+    private readonly IGrainContext _grain;
     private readonly IGrainTimer _timer;
     private readonly ILogger _logger;
 
@@ -35,7 +37,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
     public GranaryStreamSubscription(
         IGrainBase grain, Func<CancellationToken, IAsyncEnumerable<WatchUpdate>> watch, Func<WatchUpdate, Task> onNext, Func<Exception, Task> onEnd)
     {
-        (_onNext, _onEnd) = (onNext, onEnd);
+        (_grain, _onNext, _onEnd) = (grain.GrainContext, onNext, onEnd);
         _logger = grain.GrainContext.ActivationServices.GetRequiredService<ILogger<GranaryStream>>();
         var age = grain.GrainContext.ActivationServices.GetRequiredService<IOptions<GrainCollectionOptions>>().Value.CollectionAge / 3;
         _quiet = age < LongestQuiet ? age : LongestQuiet;
@@ -106,6 +108,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
         }
         catch (Exception exception) when (!_ending.IsCancellationRequested)
         {
+            _grain.GetComponent<UnitOfWork>()?.OnFailed(exception, isDelivery: true);
             Log.Refused(_logger, exception, _pause);
             _timer.Change(_pause, _quiet);
             _pause = Delays.Next(_pause);

@@ -1,4 +1,5 @@
 using Granary.Streams.Reading;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Runtime;
@@ -17,6 +18,7 @@ internal sealed partial class HandlerFailures(
     /// <summary>Returns the response to a batch in which the handler has thrown.</summary>
     public async Task<DeliveryResult> Respond(IGrainContext grain, Consumer consumer, StreamBatch batch, Exception exception)
     {
+        grain.ActivationServices.GetService<IDeliveryFailures>()?.Report(grain, exception);
         if (exception is InconsistentStateException)
         {
             // Orleans does this when the exception leaves a grain call. The next activation reads the current state.

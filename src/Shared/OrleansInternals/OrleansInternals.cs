@@ -25,6 +25,8 @@ internal static class OrleansInternals
     public const string PubSubStorageType = "Orleans.Streams.PubSubGrainStateStorageFactory, Orleans.Streaming";
     public const string PubSubStateType = "Orleans.Streams.PubSubGrainState, Orleans.Streaming";
     public const string SubscriberInterface = "Orleans.Streams.IStreamConsumerExtension";
+    public const string MigratedStatePrefix = "state.";
+    public const string MigratedStateFlag = "grain-state-migrated";
     public const string DeliveryTokenClass = "Orleans.Streams.DeliveryToken";
     public const string RemoveSubscriberMethod = "RemoveSubscriber_Impl";
     public const string GrainDirectoryClass = "Orleans.Runtime.GrainDirectory.LocalGrainDirectory";
@@ -174,6 +176,17 @@ internal static class OrleansInternals
         IsRequired = true,
         Probe = static () =>
             OrleansTypes.Has(RuntimeClientType, "System.Collections.Generic.List`1[Orleans.IIncomingGrainCallFilter] grainCallFilters"),
+    };
+
+    public static readonly OrleansInternal Migration = new()
+    {
+        Name = "the keys with which a migration carries a grain's state",
+        Purpose = "make a migrated grain read its state again",
+        Without = "the changes of a failed call could be stored, or a change without its items",
+        IsRequired = true,
+        Probe = static () => OrleansTypes.Has("Orleans.Runtime.MigrationContext, Orleans.Core", "Void Dispose()")
+            && OrleansTypes.Has("Orleans.Grain`1+LifecycleObserver, Orleans.Core.Abstractions", "System.String StorageMigratedKey")
+            && OrleansTypes.Has("Orleans.Core.StateStorageBridgeShared`1, Orleans.Runtime", "System.String MigrationContextKey"),
     };
 
     public static readonly OrleansInternal PubSub = new()

@@ -1,12 +1,19 @@
+using Granary.Orleans.Activations;
 using Granary.Orleans.Moving;
 using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Storage;
+using Granary.Orleans.Tests.Activations;
+using Granary.Orleans.Tests.OneTxn;
+using Granary.Orleans.Tests.Queues;
+using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Runtime;
+using Orleans.Runtime.Hosting;
 using Orleans.Serialization;
+using Orleans.Serialization.Serializers;
 using Orleans.Storage;
 using static Granary.Orleans.Tests.GrainStorageTests;
 
@@ -126,16 +133,31 @@ public sealed class MovingGrainStorageTests(BothServers servers)
     }
 
     [Fact]
-    public async Task A_state_that_a_full_store_could_not_take_is_not_cleared_by_a_deferred_clear()
+    public async Task A_state_that_a_full_store_could_not_take_is_cleared_only_by_the_txn_of_a_handler()
     {
-        await using var client = new GranaryClient(servers.Of(Product.Granary).Address);
-        _old.State = new Blob([1]);
-        var unmoved = new GrainState<Blob>(_old.State, MovingGrainStorage.UnmovedETag) { RecordExists = true };
+        const string Unstorable = "unstorable";
+        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
+        _old.State = new Draft { Name = Unstorable };
+        var host = await cluster.AddAccountSilo(silo => silo.Services.AddGrainStorage("Default", (all, _) =>
+            Storage(all.GetRequiredService<IGranaryClient>(), all, all.GetRequiredService<UnitsOfWork>().Of)));
+        host.Calls().OnWrite = static request => FaultyCalls.HasKey(request, Unstorable)
+            ? throw new GranaryException(ErrorTexts.StoreFull, StatusCode.ResourceExhausted, mayHaveHappened: false)
+            : Task.FromResult(WriteFault.None);
+        List<string?> etags = [];
 
-        await Storage(client, new Deferring()).ClearStateAsync("s", Grain, unmoved);
+        await cluster.Handle(async grain =>
+        {
+            await grain.Draft.ClearStateAsync();
+            etags.Add(grain.Draft.Etag);
+            await (etags.Count == 1 ? Task.FromException(new FormatException()) : Task.CompletedTask);
+        });
 
-        Assert.True((await Read(Storage(client))).RecordExists);
-        await Assert.ThrowsAsync<InconsistentStateException>(() => Storage(client).ClearStateAsync("s", Grain, unmoved));
+        Assert.Equal([MovingGrainStorage.UnmovedETag, MovingGrainStorage.UnmovedETag], etags);
+        await cluster.Call(static async grain =>
+        {
+            await grain.Draft.ReadStateAsync();
+            Assert.False(grain.Draft.RecordExists);
+        });
     }
 
     private static async Task<GrainState<Blob>> Read(MovingGrainStorage storage)
@@ -145,26 +167,20 @@ public sealed class MovingGrainStorageTests(BothServers servers)
         return state;
     }
 
-    private MovingGrainStorage Storage(GranaryClient client, params IStateExtension[] extensions)
+    private MovingGrainStorage Storage(IGranaryClient client, IServiceProvider? silo = null, UnitSource? units = null)
     {
-        var serializer = new OrleansGrainStorageSerializer(Services.GetRequiredService<Serializer>());
+        var serializer = new OrleansGrainStorageSerializer((silo ?? Services).GetRequiredService<Serializer>());
         var options = new GranaryGrainStorageOptions { PieceBytes = PieceBytes, GrainStorageSerializer = serializer };
-        var own = ActivatorUtilities.CreateInstance<GranaryGrainStorage>(Services, "Default", options, client, _cluster, extensions);
+        var activators = (silo ?? Services).GetRequiredService<IActivatorProvider>();
+        var own = new GranaryGrainStorage("Default", options, client, _cluster, activators, StoreFaultLog.None, units);
         var usage = ActivatorUtilities.CreateInstance<OldStoreUsage>(Services);
         var storages = new StoragePair("Default", own, serializer, _old);
         return new MovingGrainStorage(storages, client, new MoveKeys(_cluster), usage, StoreFaultLog.None);
     }
 
-    private sealed class Deferring : IStateExtension
-    {
-        public bool Defers<T>(StateChange<T> change) => true;
-
-        public IFurtherOperations? Begin<T>(StateChange<T> change) => null;
-    }
-
     private sealed class OldProvider : IGrainStorage
     {
-        public Blob? State { get; set; }
+        public object? State { get; set; }
 
         public Func<Task>? DuringNextRead { get; set; }
 
@@ -178,7 +194,7 @@ public sealed class MovingGrainStorageTests(BothServers servers)
             DuringNextRead = null;
             Reads++;
             await (during?.Invoke() ?? Task.CompletedTask);
-            grainState.State = (T?)(object?)State;
+            grainState.State = (T?)State;
             grainState.RecordExists = SetsRecordExists && State is not null;
             grainState.ETag = State is null ? null : "old";
         }

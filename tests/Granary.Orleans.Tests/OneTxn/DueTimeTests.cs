@@ -172,12 +172,4 @@ public sealed class DueTimeTests(BothServers servers)
         silo.Services.AddSingleton<TimeProvider>(_time).AddKeyedSingleton(KeyedService.AnyKey, TimeProvider.System);
         configure?.Invoke(silo);
     });
-
-    /// <summary>Its timers are those of the system, so they do not follow it.</summary>
-    private sealed class SetClock : TimeProvider
-    {
-        public DateTimeOffset Now { get; set; }
-
-        public override DateTimeOffset GetUtcNow() => Now;
-    }
 }

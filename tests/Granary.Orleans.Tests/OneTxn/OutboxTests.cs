@@ -44,8 +44,6 @@ public sealed class OutboxTests(BothServers servers) : IAsyncLifetime
     [InlineData(WriteFault.LostResponse, false, false)]
     [InlineData(WriteFault.LostRequest, true, true)]
     [InlineData(WriteFault.LostResponse, true, true)]
-    [InlineData(WriteFault.LostRequest, true, false)]
-    [InlineData(WriteFault.LostResponse, true, false)]
     public async Task A_repeated_change_stores_its_items_once(WriteFault fault, bool isClear, bool hasState)
     {
         await (hasState ? _cluster.Save("a", new Account()) : Task.CompletedTask);
@@ -64,6 +62,24 @@ public sealed class OutboxTests(BothServers servers) : IAsyncLifetime
         });
 
         await AssertReceived(1);
+    }
+
+    [Theory]
+    [InlineData(WriteFault.LostRequest, 0)]
+    [InlineData(WriteFault.LostResponse, 1)]
+    public async Task A_clear_of_a_missing_state_with_an_unknown_outcome_creates_none_and_is_not_repeated(WriteFault fault, int stored)
+    {
+        _cluster.Hosts[0].Calls().FailNextWrite(fault);
+
+        await _cluster.In("a", static async grain =>
+        {
+            grain.Outbox.Add(grain.Stream("r"), 1);
+            await Assert.ThrowsAsync<OrleansException>(grain.State.ClearStateAsync);
+            await Assert.ThrowsAsync<OrleansException>(grain.State.ClearStateAsync);
+        });
+
+        await AssertReceived([.. Enumerable.Repeat(1, stored)]);
+        Assert.Equal(0, await _cluster.CountKeys(_cluster.KeyOf("a")));
     }
 
     [Theory]

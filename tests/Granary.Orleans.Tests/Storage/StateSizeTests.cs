@@ -1,5 +1,4 @@
 using System.Net;
-using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -16,7 +15,7 @@ public sealed class StateSizeTests(BothServers servers)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_growing_journal_is_logged_before_its_limit_and_at_it()
+    public async Task A_growing_journal_is_logged_before_its_limit_and_refused_at_it()
     {
         var log = new RecordedLog();
         var builder = Host.CreateEmptyApplicationBuilder(null);
@@ -37,26 +36,9 @@ public sealed class StateSizeTests(BothServers servers)
         await ledger.Append(12 * PieceBytes);
         Assert.Equal(1, log.CountOf("cannot be saved once it has more than 32000"));
 
-        ledger.Append(12 * PieceBytes).Ignore();
-        await Eventually.Holds("the limit is named", () => Task.FromResult(log.CountOf("exceeds the limit") > 0), Generous, Cancellation);
-        Assert.Contains(log.Messages, static message => message.Contains("ledger/growing/state has 36", StringComparison.Ordinal));
-
-        // A graceful stop would wait for the grain's call.
-        await host.StopAsync(new CancellationToken(canceled: true)).ConfigureAwait(
-            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-    }
-
-    [Fact]
-    public async Task Only_the_first_refusal_is_immediate()
-    {
-        var limit = new StateSizeLimit(PieceBytes, StoreFaultLog.None);
-        using var stopping = new CancellationTokenSource();
-
-        var first = limit.Check("key", 33 * PieceBytes, stopping.Token);
-        var retry = limit.Check("key", 33 * PieceBytes, stopping.Token);
-        await stopping.CancelAsync();
-
-        await Assert.ThrowsAsync<ArgumentException>(() => first);
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => retry);
+        var refusal = await Assert.ThrowsAsync<ArgumentException>(() => ledger.Append(12 * PieceBytes));
+        Assert.Contains("ledger/growing/state has 36", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(2, await ledger.Count());
+        await host.StopAsync(Cancellation);
     }
 }

@@ -92,7 +92,7 @@ internal sealed class AdoNetStates(
     {
         var key = AdoNetKey.Of(row.Grain.Key);
         var named = StateContents.TypeNameIn(row.Payload.Span) is { } name ? _named.GetOrAdd(name, Resolve) : null;
-        var classes = Storage.Classes.WithState(row.StateName).Where(one => KeyOf(one.Class, key) is not null).ToList();
+        var classes = Storage.Classes.ByStateName[row.StateName].Where(one => KeyOf(one.Class, key) is not null).ToList();
         var grains = classes.Where(static one => !one.Class.ContainsGenericParameters)
             .Select(one => new GrainId(one.Type, KeyOf(one.Class, key)!.Value))
             .ToList();

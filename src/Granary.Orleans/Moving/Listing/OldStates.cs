@@ -1,3 +1,5 @@
+using Granary.Orleans.Grains;
+using Orleans.Providers;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Moving.Listing;
@@ -29,13 +31,13 @@ internal abstract class OldStates(ListedStorage storage)
 /// <param name="Name">The name of the grain storage.</param>
 /// <param name="Siblings">All storages with that class of provider, this one included. Any of them may share its database.</param>
 /// <param name="Classes">The silo's grain classes.</param>
-internal sealed record ListedStorage(string Name, IReadOnlyList<string> Siblings, GrainClasses Classes)
+internal sealed record ListedStorage(string Name, IReadOnlyList<string> Siblings, GrainModels Classes)
 {
     /// <summary>If it is not null, a listing leaves out the states of all other classes.</summary>
-    public List<GrainClass>? SoleUsers { get; } = Classes.SoleUsersOf(Name);
+    public List<GrainModel>? SoleUsers { get; } = SoleUsersOf(Name, Classes);
 
     /// <summary>Whether a state that no class declares may belong to another storage.</summary>
-    public bool HasRival { get; } = Siblings.Any(other => other != Name && Classes.SoleUsersOf(other) is null);
+    public bool HasRival { get; } = Siblings.Any(other => other != Name && SoleUsersOf(other, Classes) is null);
 
     /// <summary>Returns the declared states of a grain that would be stored under a name in this kind of database.</summary>
     public IEnumerable<RowOwner> OwnersOf(string stateName, GrainId grain) => Classes.StatesOf(grain)
@@ -51,4 +53,13 @@ internal sealed record ListedStorage(string Name, IReadOnlyList<string> Siblings
             Remedy = "Register the old provider of that name before MoveToGranary()",
         })
         .FirstOrDefault();
+
+    // Returns null unless the storage is PubSubStore, and only Orleans' own grains declare states in it.
+    private static List<GrainModel>? SoleUsersOf(string storage, GrainModels classes)
+    {
+        var users = classes.All.Where(one => Array.Exists(one.States, state => state.Storage == storage)).ToList();
+        var isOrleansOwn = storage == ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME
+            && !MovedStorages.DeclaredIn(classes).Contains(storage);
+        return isOrleansOwn && users.Count > 0 ? users : null;
+    }
 }

@@ -7,7 +7,6 @@ namespace Granary.Orleans.Queues.Handlers;
 /// <summary>A grain class that implements <see cref="IQueueHandler{TItem}"/>. It is thread-safe.</summary>
 internal sealed class HandlerClass
 {
-    private static readonly ConcurrentDictionary<Type, HandlerClass?> OfClasses = new();
     private static readonly MethodInfo CallAs = typeof(HandlerClass).GetMethod(nameof(Call), BindingFlags.NonPublic | BindingFlags.Static)!;
 
     private readonly ConcurrentDictionary<Type, Func<object, object, StreamId, Task>?> _handlers = new();
@@ -16,13 +15,13 @@ internal sealed class HandlerClass
     private HandlerClass(Type[] itemTypes) => _itemTypes = itemTypes;
 
     /// <summary>Returns null for any other class.</summary>
-    public static HandlerClass? Of(Type? grainClass) => grainClass is null ? null : OfClasses.GetOrAdd(grainClass, static grainClass =>
+    public static HandlerClass? Of(Type grainClass)
     {
         var itemTypes = grainClass.GetInterfaces()
             .Where(static one => one.IsGenericType && one.GetGenericTypeDefinition() == typeof(IQueueHandler<>))
             .Select(static one => one.GenericTypeArguments[0]);
         return itemTypes.Any() ? new HandlerClass([.. itemTypes]) : null;
-    });
+    }
 
     /// <summary>Calls the handler for the most specific type of an item.</summary>
     public Task Handle(object grain, object item, StreamId stream)

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Granary.Client;
-using Granary.Orleans.Queues.Outbox;
-using Granary.Orleans.Storage;
+using Granary.Orleans.Activations;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Runtime;
 
@@ -19,31 +18,27 @@ internal sealed class HandlerExtension(IGrainContext grain) : IHandlerExtension
 
     public async Task<HandlerResult?> Handle(HandlerBatch batch)
     {
-        if (HandlerClass.Of(grain.GrainInstance?.GetType()) is not { } handler)
+        if (grain.GetComponent<UnitOfWork>() is not { Model.Handler: { } handler } unit)
         {
             return null;
         }
 
         var queues = grain.ActivationServices.GetKeyedService<QueueServices>(batch.Provider) ?? throw new InvalidOperationException(
             $"The silo of {grain.GrainId} lacks the stream provider '{batch.Provider}'. Call AddGranaryQueueStreams there too.");
-        var storage = StateFields.Of(grain.GrainInstance!) is [var only] ? only : throw new InvalidOperationException(
-            $"{grain.GrainId} is an IQueueHandler, so its class needs exactly one state, in a field or as its Grain<TState>.");
-        var outbox = (GrainOutbox)grain.ActivationServices.GetRequiredService<GranaryOutbox>();
         var acknowledgements = new Acknowledgements(queues, batch.Queue, batch.Stream, batch.Subscription);
         var first = batch.Messages[0].PositionOf(batch.Messages[0].Stored.HandledItems);
-        using var run = new Run(batch, queues, outbox, item => handler.Handle(grain.GrainInstance!, item, batch.Stream));
+        using var run = new Run(batch, queues, unit, item => handler.Handle(grain.GrainInstance!, item, batch.Stream));
         try
         {
-            var txn = outbox.BeginTxn();
+            var txn = unit.BeginTxn();
             await run.HandleItems();
-            txn.Acknowledgement = acknowledgements.Write(batch.FirstEntry, first, run.Last, run.EndsMessage);
-            await (txn.IsCleared() ? storage.ClearStateAsync() : storage.WriteStateAsync());
-            outbox.EndTxn();
+            await txn.Commit(acknowledgements.Write(batch.FirstEntry, first, run.Last, run.EndsMessage));
+            unit.EndTxn();
             return new HandlerResult(run.Last);
         }
         catch (Exception failure)
         {
-            outbox.Abandon(failure);
+            unit.Abandon(failure);
             run.Fail(failure);
             if (await TryRead(acknowledgements, batch, first) is { } through)
             {
@@ -75,13 +70,14 @@ internal sealed class HandlerExtension(IGrainContext grain) : IHandlerExtension
     }
 
     /// <summary>The handler's calls for one batch. Their spans last until the txn has ended.</summary>
-    private sealed class Run(HandlerBatch batch, QueueServices queues, GrainOutbox outbox, Func<object, Task> handle) : IDisposable
+    private sealed class Run(HandlerBatch batch, QueueServices queues, UnitOfWork unit, Func<object, Task> handle) : IDisposable
     {
         private readonly List<Activity> _spans = [];
         private readonly long _startedAt = Stopwatch.GetTimestamp();
 
         // The largest share of the outbox that one item has taken.
         private double _maxShare;
+        private bool _isOpen = true;
 
         /// <summary>The number of items for which the handler has returned.</summary>
         public int Items { get; private set; }
@@ -92,8 +88,10 @@ internal sealed class HandlerExtension(IGrainContext grain) : IHandlerExtension
 
         public bool HasEnded { get; private set; }
 
+        private double Fullness => unit.Items?.Fullness ?? 0;
+
         private bool HasRoom =>
-            Items < batch.MaxItems && outbox.Fullness + _maxShare <= 1 && Stopwatch.GetElapsedTime(_startedAt) < MaxBatchTime;
+            _isOpen && Items < batch.MaxItems && Fullness + _maxShare <= 1 && Stopwatch.GetElapsedTime(_startedAt) < MaxBatchTime;
 
         public async Task HandleItems()
         {
@@ -124,14 +122,17 @@ internal sealed class HandlerExtension(IGrainContext grain) : IHandlerExtension
 
             for (var i = stored.HandledItems; i < stored.End && (i == stored.HandledItems || HasRoom); i++)
             {
-                var fullness = outbox.Fullness;
-                outbox.Txn!.EarlierItems = outbox.Count;
-                await handle(items[i]);
-                _maxShare = Math.Max(_maxShare, outbox.Fullness - fullness);
+                var fullness = Fullness;
+                await Handle(items[i]);
+                _isOpen = unit.Txn!.EndItem();
+                _maxShare = Math.Max(_maxShare, Fullness - fullness);
                 Items++;
                 Last = message.PositionOf(i);
                 EndsMessage = i == stored.End - 1;
             }
         }
+
+        // What a handler sets in the request context ends with this method.
+        private async Task Handle(object item) => await handle(item);
     }
 }

@@ -1,6 +1,8 @@
 using System.Diagnostics;
+using Granary.Orleans.Activations;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Queues.Scheduling;
+using Orleans;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Queues.Outbox;
@@ -25,31 +27,43 @@ internal sealed class StagedItems
     public double Fullness =>
         Math.Max((double)_bytes / MaxBytes, Math.Max((double)_streams.Count / MaxStreams, (double)_scheduled.Count / MaxScheduled));
 
+    /// <summary>Whether no write has tried to store some of them.</summary>
+    public bool HasUntried => _items.Exists(static item => item.StateKey is null);
+
     /// <summary>Returns the write of some items, when their streams have room.</summary>
-    public static async Task<StoreWrite[]> Prepare(List<StagedItem> items, CancellationToken cancellationToken)
+    public static async Task<StoreWrite?> Prepare(List<StagedItem> items, CancellationToken cancellationToken)
     {
-        var entries = items.Where(static item => item.Change is null).GroupBy(static item => item.Target).Select(stream =>
+        var entries = items.Where(static item => item.Change is null).GroupBy(static item => (item.Queues, item.Stream)).Select(stream =>
             stream.Key.Queues.WriterOf(stream.Key.Stream)
                 .Prepare(stream.Key.Stream, [.. stream.Select(static item => item.Message!)], cancellationToken));
 
         // The last change of an ID wins.
         var changes = items.Where(static item => item.Change is not null).Reverse().DistinctBy(static item => item.Change!.Key)
-            .Select(item => item.Target.Queues.Scheduled.Prepare(item.Change!, cancellationToken));
-        return await Task.WhenAll(entries.Concat(changes));
+            .Select(item => item.Queues.Scheduled.Prepare(item.Change!, cancellationToken));
+        return StoreWrite.Combine(await Task.WhenAll(entries.Concat(changes)));
     }
 
-    /// <exception cref="InvalidOperationException">The item exceeds a limit.</exception>
-    public void Add(StagedItem item)
+    /// <summary>Returns the items that a write of a state stores. They belong to that state from now on.</summary>
+    public List<StagedItem> Claim(string stateKey)
+    {
+        _items.ForEach(item => item.StateKey ??= stateKey);
+        return _items.FindAll(item => item.StateKey == stateKey);
+    }
+
+    /// <summary>Returns the error if the item exceeds a limit, and otherwise null.</summary>
+    public InvalidOperationException? TryAdd(StagedItem item)
     {
         _items.Add(item);
         Count(item);
-        if (Fullness > 1)
+        if (Fullness <= 1)
         {
-            Remove(one => one == item, failure: "The outbox is full.");
-            throw new InvalidOperationException(
-                $"One write can publish {MaxBytes} bytes to {MaxStreams} streams, and schedule or cancel {MaxScheduled} items. The " +
-                $"item for {item.Target.Stream} exceeds that. Write the state first, or publish a reference to the data.");
+            return null;
         }
+
+        Remove(one => one == item, failure: "The outbox is full.");
+        return new InvalidOperationException(
+            $"One write can publish {MaxBytes} bytes to {MaxStreams} streams, and schedule or cancel {MaxScheduled} items. The item for " +
+            $"{item.Stream} exceeds that. Write the state first, or publish a reference to the data.");
     }
 
     /// <param name="isRemoved">Selects the items.</param>
@@ -80,28 +94,41 @@ internal sealed class StagedItems
         }
         else
         {
-            _streams.Add(item.Target);
+            _streams.Add((item.Queues, item.Stream));
         }
     }
 }
 
-/// <summary>An item in an outbox, or the cancellation of a scheduled one.</summary>
-internal sealed class StagedItem(QueueServices queues, StreamId stream, StoredMessage? message)
+/// <summary>An item in an outbox, or the cancellation of a scheduled one. It is a wire format between releases.</summary>
+[GenerateSerializer, Alias("Granary.StagedItem")]
+internal sealed class StagedItem(string provider, StreamId stream, StoredMessage? message, ScheduleChange? change)
 {
-    public (QueueServices Queues, StreamId Stream) Target => (queues, stream);
+    [Id(0)]
+    public string Provider { get; } = provider;
+
+    [Id(1)]
+    public StreamId Stream { get; } = stream;
 
     /// <summary>Null for a cancellation.</summary>
-    public StoredMessage? Message => message;
+    [Id(2)]
+    public StoredMessage? Message { get; } = message;
 
     /// <summary>Null for an item that is published immediately.</summary>
-    public ScheduleChange? Change { get; init; }
+    [Id(3)]
+    public ScheduleChange? Change { get; } = change;
+
+    /// <summary>The state whose write has tried to store it; null before that.</summary>
+    [Id(4)]
+    public string? StateKey { get; set; }
+
+    [field: NonSerialized]
+    public required QueueServices Queues { get; set; }
 
     /// <summary>It lasts until the item is stored or discarded.</summary>
+    [field: NonSerialized]
     public Activity? Span { get; init; }
 
     /// <summary>The call that has staged it, if any.</summary>
-    public OutboxCall? Call { get; init; }
-
-    /// <summary>The state object whose write has tried to store it; null before that.</summary>
-    public object? State { get; set; }
+    [field: NonSerialized]
+    public GrainCall? Call { get; set; }
 }

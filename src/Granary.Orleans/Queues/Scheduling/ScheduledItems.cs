@@ -1,6 +1,7 @@
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Due;
+using Orleans;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Queues.Scheduling;
@@ -109,7 +110,9 @@ internal sealed class ScheduledItems(QueueServices services, string serviceId) :
 /// <param name="Key">The item's key.</param>
 /// <param name="Entry">The item, or null for a cancellation.</param>
 /// <param name="MayReplace">Whether the producer has chosen the ID.</param>
-internal sealed record ScheduleChange(string Key, StoredEntry? Entry, bool MayReplace);
+[GenerateSerializer, Alias("Granary.ScheduleChange")]
+internal sealed record ScheduleChange(
+    [property: Id(0)] string Key, [property: Id(1)] StoredEntry? Entry, [property: Id(2)] bool MayReplace);
 
 /// <param name="Time">Null for a cancellation.</param>
 /// <param name="Id">Identifies the item among those of its stream.</param>

@@ -19,7 +19,7 @@ internal sealed class SubscriptionStorage(IServiceProvider host) : IKeyedService
     private IGrainStorage Durable => field ??= host.GetKeyedService<IGrainStorage>(Name) is { } registered && !IsInMemory(registered)
         ? registered
         : ActivatorUtilities.CreateInstance<GranaryGrainStorage>(
-            host, Name, host.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(Name), Array.Empty<IStateExtension>());
+            host, Name, host.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(Name));
 
     /// <summary>Must follow Orleans' own registrations for streams.</summary>
     public static void AddTo(IServiceCollection services)

@@ -1,0 +1,289 @@
+using Granary.Client;
+using Granary.Orleans.Batching;
+using Granary.Orleans.Expiry;
+using Granary.Orleans.Grains;
+using Granary.Orleans.Indexes;
+using Granary.Orleans.Queues.Outbox;
+using Granary.Orleans.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans;
+using Orleans.Runtime;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Activations;
+
+/// <summary>Owns what one activation has not yet stored, and stores each change in one txn. It runs in the grain's turns.</summary>
+/// <remarks>
+/// <para>
+/// Invariant: a change, its items, its index entries and its acknowledgement are stored together or not at all.
+/// </para>
+/// <list type="number">
+/// <item>The unit learns a state when Granary's storage reads it. It then knows the state's ETag and when it expires.</item>
+/// <item>A write takes the state's value, its indexed values and the staged items in one turn, and sends them as one txn.</item>
+/// <item>The txn requires the ETag. An item belongs to the first state that tries to store it, so a second attempt cannot repeat it.</item>
+/// <item>From staging an item until its write, a call is <i>halfway</i>, and no other call can write. The same holds for a handler.</item>
+/// <item>If such a call fails, no one can tell how much of its change is in memory. The unit is then <i>abandoned</i>: it stores nothing
+/// more, hands nothing over, and its activation ends.</item>
+/// <item>A migrated activation reads its states again. It continues with the unsaved changes and the items only if it gets both.</item>
+/// </list>
+/// A deactivation alone discards nothing: Orleans turns it into a migration if a call is waiting when the silo stops.
+/// </remarks>
+/// <param name="silo">What the units of a silo share.</param>
+/// <param name="id">The grain whose states it stores.</param>
+/// <param name="activation">Null for a caller outside that grain, which has no items and keeps no state.</param>
+/// <param name="model">The class of the activation.</param>
+internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainContext? activation = null, GrainModel? model = null)
+{
+    // Each further attempt needs a unique value to have been released in between.
+    private const int MaxAttempts = 10;
+
+    private TrackedState[] _states = [];
+    private bool _isAbandoned;
+
+    public GrainId Id => id;
+
+    public GrainModel? Model => model;
+
+    public object? Grain => activation?.GrainInstance;
+
+    /// <summary>Null unless the grain is event-sourced.</summary>
+    public JournalFailure? Journal { get; } = model is { IsEventSourced: true } ? new JournalFailure() : null;
+
+    /// <summary>Null until the grain stages an item.</summary>
+    public StagedItems? Items { get; private set; }
+
+    /// <summary>The txn of a handler's batch, while that runs.</summary>
+    public HandlerTxn? Txn { get; private set; }
+
+    /// <summary>Runs when a grain's state object has got the stored state, before the grain sees it.</summary>
+    /// <exception cref="InvalidOperationException">The read has undone a change whose items are staged.</exception>
+    public Task OnRead<T>(GranaryGrainStorage storage, string name, IGrainState<T> memory)
+    {
+        var state = Track(storage, name, memory);
+        if (Txn is not null)
+        {
+            throw Abandon(new InvalidOperationException(
+                $"{id} has read its state in an IQueueHandler, which would undo earlier items. Throw to discard a change."));
+        }
+
+        if (_states is [var only] && only == state && Items?.HasUntried is true)
+        {
+            throw Abandon(new InvalidOperationException(
+                $"{id} has read its state between staging an item and writing. Read it first, or call GranaryOutbox.Clear to discard " +
+                "the items with the changes."));
+        }
+
+        return Accept(state);
+    }
+
+    /// <summary>Writes or clears a state. Returns false if a handler's txn does that later.</summary>
+    /// <param name="storage">The provider.</param>
+    /// <param name="name">The name of the state.</param>
+    /// <param name="memory">The grain's state object.</param>
+    /// <param name="isClear">Whether the state is deleted.</param>
+    /// <param name="part">A write of the caller's own, which joins the txn.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    public async Task<bool> Store<T>(
+        GranaryGrainStorage storage, string name, IGrainState<T> memory, bool isClear, StoreWrite? part,
+        CancellationToken cancellationToken)
+    {
+        var state = Track(storage, name, memory);
+        try
+        {
+            RequireWritable(state, isClear);
+            if (Txn is { Acknowledgement: null })
+            {
+                Txn.Defer(state, isClear);
+                return false;
+            }
+
+            await Commit(state, isClear, part, cancellationToken);
+            return true;
+        }
+        catch (Exception refusal) when (state.Kind == StateKind.Journal && JournalFailure.IsLasting(refusal, state))
+        {
+            Abandon(refusal);
+            return await Journal!.EndActivation(refusal);
+        }
+    }
+
+    /// <summary>Ends the activation without storing anything more. Returns the reason.</summary>
+    public Exception Abandon(Exception reason)
+    {
+        if (!_isAbandoned && Txn is null)
+        {
+            LogAbandoned(silo.Logger, id, reason.Message);
+        }
+
+        _isAbandoned = true;
+        Items?.Remove(static _ => true, reason.Message);
+        Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationError, "A call has failed before its write."));
+        return reason;
+    }
+
+    public void Deactivate(DeactivationReason reason) => activation?.Deactivate(reason, Journal?.Token ?? default);
+
+    [LoggerMessage(2, LogLevel.Warning, "{Grain} is deactivated without its staged items and unsaved changes. A call has failed: {Reason}")]
+    private static partial void LogAbandoned(ILogger logger, GrainId grain, string reason);
+
+    private async Task Commit(TrackedState state, bool isClear, StoreWrite? part, CancellationToken cancellationToken)
+    {
+        // The grain's other calls can run at any await, so everything is captured before the first.
+        var key = state.Key;
+        var etag = state.ETag;
+        var items = Items?.Claim(key) ?? [];
+        CurrentCall?.IsHalfway = false;
+        var content = isClear ? null : state.Content;
+        var expiresAt = state.Rules.ExpiryOf(content);
+        var indexed = state.Rules.ValuesOf(content, id);
+        var value = isClear ? default : state.Serialize();
+
+        var entries = indexed is null ? null : await silo.Indexes.Prepare(state, etag, indexed, isClear, cancellationToken);
+        var published = items is [] ? null : await StagedItems.Prepare(items, cancellationToken);
+        var parts = StoreWrite.Combine(part, entries?.Write, published, Txn?.Acknowledgement);
+
+        long? revision = null;
+        for (var attempt = 1; revision is null; attempt++)
+        {
+            try
+            {
+                revision = isClear
+                    ? await state.Storage.Delete(key, etag, parts, cancellationToken)
+                    : await state.Storage.Put(key, etag, value, parts, cancellationToken);
+            }
+            catch (InconsistentStateException conflict) when (entries is not null && conflict.StoredEtag == etag && attempt < MaxAttempts)
+            {
+                if (!await silo.Indexes.ResolveConflict(entries, cancellationToken))
+                {
+                    throw;
+                }
+            }
+            catch (Exception unknown) when (isClear && etag is null && items.Count > 0 && MayHaveHappened(unknown))
+            {
+                // The clear of a missing state changes no ETag that would keep a second attempt from publishing its items again.
+                Abandon(unknown);
+                throw;
+            }
+        }
+
+        // A handler has its new state object already, and one that it has left alone stays.
+        if (isClear && Txn is null)
+        {
+            state.Reset();
+        }
+
+        state.ETag = isClear ? null : ETags.Of(revision.Value);
+        state.Exists = !isClear;
+        state.Indexed = (state.ETag, indexed);
+        Items?.Remove(items.ToHashSet().Contains, failure: null);
+        Txn?.IsStored = true;
+        SetExpiry(state, expiresAt);
+
+        static bool MayHaveHappened(Exception error) => error is GranaryException { MayHaveHappened: true } or OperationCanceledException;
+    }
+
+    private void RequireWritable(TrackedState state, bool isClear)
+    {
+        RequireNotAbandoned();
+        RequireNoOtherCallHalfway();
+        if (state.IsLost || (!isClear && HasExpired(state)))
+        {
+            throw new InconsistentStateException($"The state of {state.Key} has expired.", storedEtag: null, state.ETag);
+        }
+    }
+
+    private void RequireNotAbandoned()
+    {
+        if (_isAbandoned)
+        {
+            throw new InvalidOperationException(
+                $"{id} stores nothing more, because its state may have a part of a call that has failed. Its next activation starts " +
+                "from the stored state.");
+        }
+    }
+
+    // Clears a state that is read after its time. The clear has the ETag of that read, so it fails if a write has moved the time.
+    private async Task Accept(TrackedState state)
+    {
+        // Those calls hold the old object, or have changed it. Their next write would store the rest of their change by itself.
+        state.IsLost |= HasExpired(state) && HasOtherCalls;
+        Items?.Remove(item => item.StateKey == state.Key, failure: "The state was read again.");
+        while (state.StoredExpiry <= silo.Clock.GetUtcNow())
+        {
+            try
+            {
+                // Outside the grain's turn, so that none of its staged items go with this. The registered provider may be that of a move.
+                await Task.Run(() => state.ClearIn(silo.RegisteredStorage(state.Storage.Name)));
+            }
+            catch (InconsistentStateException)
+            {
+                await state.ReadAgain();
+            }
+        }
+
+        SetExpiry(state, state.StoredExpiry);
+    }
+
+    // The timer can be late, and a call must not see an expired state meanwhile.
+    private async Task DropExpired()
+    {
+        Deactivate(ExpiryTimer.Reason);
+        foreach (var state in Array.FindAll(_states, state => state.Kind == StateKind.Plain && HasExpired(state)))
+        {
+            await state.ReadAgain();
+            if (_states.Length == 1)
+            {
+                Items?.Remove(static _ => true, failure: "The state has expired.");
+            }
+
+            await Accept(state);
+        }
+    }
+
+    private bool HasExpired(TrackedState state) => state.ExpiresAt is { } time && time <= silo.Clock.GetUtcNow();
+
+    private void SetExpiry(TrackedState state, DateTimeOffset? time)
+    {
+        if (time == state.ExpiresAt || activation is null)
+        {
+            return;
+        }
+
+        state.ExpiresAt = time;
+        if (!_states.Contains(state))
+        {
+            _states = [.. _states, state];
+        }
+
+        activation.ActivationServices.GetRequiredService<ExpiryTimer>().Set(this, _states.Min(static one => one.ExpiresAt));
+    }
+
+    // A grain can use the provider directly, with any number of names. Such a state is kept only while it has a time.
+    private TrackedState Track<T>(GranaryGrainStorage storage, string name, IGrainState<T> memory)
+    {
+        foreach (var known in _states)
+        {
+            if (known is TrackedState<T> same && known.Storage == storage && known.Name == name)
+            {
+                same.Memory = memory;
+                return same;
+            }
+        }
+
+        var declared = model?.States.FirstOrDefault(one => one.Storage == storage.Name && one.Name == name);
+        var kind = declared?.Kind ?? StateKind.Plain;
+        var state = new TrackedState<T>(storage, name, id, silo.RulesOf(typeof(T)))
+        {
+            Memory = memory,
+            Kind = kind,
+            Migrates = _isSettingUp && kind == StateKind.Plain,
+        };
+        if (_isSettingUp || declared is not null || activation is null)
+        {
+            _states = [.. _states, state];
+        }
+
+        return state;
+    }
+}

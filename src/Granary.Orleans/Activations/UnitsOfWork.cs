@@ -1,0 +1,104 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using Granary.Orleans.Due;
+using Granary.Orleans.Expiry;
+using Granary.Orleans.Grains;
+using Granary.Orleans.Indexes;
+using Granary.Orleans.Internals;
+using Granary.Streams.Subscribers;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans;
+using Orleans.Metadata;
+using Orleans.Runtime;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Activations;
+
+/// <summary>Gives each activation that can use Granary's storage its <see cref="UnitOfWork"/>. It is thread-safe.</summary>
+internal sealed class UnitsOfWork(
+    GrainModels models, IEnumerable<StateExpiry> expiries, IServiceProvider services, ILogger<GranaryOutbox> logger)
+    : IConfigureGrainContextProvider, IConfigureGrainContext, IDeliveryFailures
+{
+    private readonly ConcurrentDictionary<Type, StateRules> _rules = new();
+
+    // By the state object of a caller outside its grain, which then saves a read with each further write, as a grain does.
+    private readonly ConditionalWeakTable<object, UnitOfWork> _outside = [];
+
+    public ILogger Logger => logger;
+
+    public TimeProvider Clock { get; } = DueReaders.ClockOf(services);
+
+    public IndexWriter Indexes => field ??= services.GetRequiredService<IndexWriter>();
+
+    /// <summary>The activation whose turn this is, or the silo's client.</summary>
+    public IGrainContext Current => Contexts.GrainContext;
+
+    private IGrainContextAccessor Contexts => field ??= services.GetRequiredService<IGrainContextAccessor>();
+
+    public static void AddTo(IServiceCollection services)
+    {
+        if (services.All(static service => service.ServiceType != typeof(UnitsOfWork)))
+        {
+            OrleansInternals.Migration.Check(services);
+            GrainModels.AddTo(services);
+            CallFilter.AddTo(services);
+            services.AddSingleton<UnitsOfWork>();
+            services.AddSingleton<IConfigureGrainContextProvider>(static silo => silo.GetRequiredService<UnitsOfWork>());
+            services.AddSingleton<IDeliveryFailures>(static silo => silo.GetRequiredService<UnitsOfWork>());
+        }
+    }
+
+    public bool TryGetConfigurator(
+        GrainType grainType, GrainProperties properties, [NotNullWhen(true)] out IConfigureGrainContext? configurator)
+    {
+        configurator = this;
+        return models.Of(grainType)?.NeedsUnitOfWork is true;
+    }
+
+    public void Configure(IGrainContext context) => Attach(context).Join();
+
+    public void Report(IGrainContext grain, Exception failure) => grain.GetComponent<UnitOfWork>()?.OnFailed(failure, isDelivery: true);
+
+    /// <summary>Returns the unit for a call of the grain storage.</summary>
+    /// <param name="grain">The grain whose state it is.</param>
+    /// <param name="memory">The state object of a write; null for a read.</param>
+    /// <param name="stored">The type of the state.</param>
+    public UnitOfWork Of(GrainId grain, object? memory, Type stored)
+    {
+        if (Current is var caller && caller.GrainId == grain && caller is not ISystemTarget)
+        {
+            return caller.GetComponent<UnitOfWork>() ?? Attach(caller);
+        }
+
+        return memory is null || RulesOf(stored).Indexes is [] ? new UnitOfWork(this, grain) : OfOutsider(grain, memory);
+    }
+
+    public StateRules RulesOf(Type stored) => _rules.GetOrAdd(stored, static (stored, self) => self.FindRules(stored), this);
+
+    public IGrainStorage RegisteredStorage(string name) => services.GetRequiredKeyedService<IGrainStorage>(name);
+
+    /// <summary>Whether no class of the application is between the grain and Granary's provider.</summary>
+    public bool IsUnwrapped(string storage) => models.StorageKindOf(storage) == StorageKind.Granary;
+
+    private UnitOfWork OfOutsider(GrainId grain, object memory)
+    {
+        if (!_outside.TryGetValue(memory, out var unit) || unit.Id != grain)
+        {
+            _outside.AddOrUpdate(memory, unit = new UnitOfWork(this, grain));
+        }
+
+        return unit;
+    }
+
+    private StateRules FindRules(Type stored) =>
+        new([.. models.Indexes.Where(index => index.MayCover(stored))], [.. expiries.Where(expiry => expiry.Index.MayCover(stored))]);
+
+    private UnitOfWork Attach(IGrainContext context)
+    {
+        var unit = new UnitOfWork(this, context.GrainId, context, models.Of(context.GrainId.Type));
+        context.SetComponent(unit);
+        return unit;
+    }
+}

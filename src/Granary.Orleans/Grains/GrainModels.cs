@@ -1,0 +1,136 @@
+using System.Collections.Concurrent;
+using System.Reflection;
+using Granary.Orleans.Indexes;
+using Granary.Orleans.Internals;
+using Granary.Orleans.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Metadata;
+using Orleans.Providers;
+using Orleans.Runtime;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Grains;
+
+/// <summary>The model of each grain class of this silo. It fails the start for a class that has an error. It is thread-safe.</summary>
+internal sealed class GrainModels(
+    IOptions<GrainTypeOptions> options, GrainClassMap classes, GrainTypeResolver types, IEnumerable<StateIndex> indexes,
+    IServiceProvider services) : IConfigurationValidator
+{
+    private readonly ConcurrentDictionary<GrainType, GrainModel?> _ofType = new();
+    private readonly ConcurrentDictionary<string, StorageKind> _storages = new();
+
+    /// <summary>A generic class is here without its arguments.</summary>
+    public IReadOnlyList<GrainModel> All => field ??= [.. options.Value.Classes.Select(Of)];
+
+    public ILookup<string, GrainModel> ByStateName => field ??= All
+        .SelectMany(static model => model.States.Select(state => (state.Name, Model: model)).Distinct())
+        .ToLookup(static one => one.Name, static one => one.Model);
+
+    public IEnumerable<StateIndex> Indexes => indexes;
+
+    public bool HasQueues => services.GetService<GranaryScheduler>() is not null;
+
+    public IServiceProvider Services => services;
+
+    public static void AddTo(IServiceCollection services)
+    {
+        if (services.All(static service => service.ServiceType != typeof(GrainModels)))
+        {
+            services.AddSingleton<GrainModels>();
+            services.AddSingleton<IConfigurationValidator>(static silo => silo.GetRequiredService<GrainModels>());
+        }
+    }
+
+    public void ValidateConfiguration()
+    {
+        var errors = All.Where(static model => !model.Class.ContainsGenericParameters).Select(static model => model.Error);
+        if (string.Join('\n', errors.Where(static error => error != "")) is { Length: > 0 } message)
+        {
+            throw new OrleansConfigurationException(message);
+        }
+    }
+
+    /// <summary>Returns null if this silo lacks the class.</summary>
+    public GrainModel? Of(GrainType type) => _ofType.GetOrAdd(type, static (type, self) => self.Describe(type), this);
+
+    /// <summary>Returns none for a grain whose class this silo lacks.</summary>
+    public DeclaredState[] StatesOf(GrainId grain)
+    {
+        var model = Of(grain.Type);
+        if (model?.Class.FullName != OrleansInternals.PubSubGrainClass || Type.GetType(OrleansInternals.PubSubStateType) is not { } state)
+        {
+            return model?.States ?? [];
+        }
+
+        // Orleans keeps a stream's subscriptions in a grain storage with its provider's name, if there is one.
+        var provider = grain.Key.ToString().Split('/')[0];
+        var storage = StorageKindOf(provider) == StorageKind.Missing ? model.States[0].Storage : provider;
+        return [model.States[0] with { Storage = storage, Type = state }];
+    }
+
+    /// <summary>Returns null if the grain's class does not declare that state.</summary>
+    public DeclaredState? StateOf(GrainId grain, string storage, string name) =>
+        Array.Find(StatesOf(grain), state => state.Storage == storage && state.Name == name);
+
+    public bool IsInGranary(string storage) => StorageKindOf(storage) >= StorageKind.Wrapped;
+
+    /// <summary>Looks at the provider that Orleans uses, which the application may have replaced or wrapped.</summary>
+    public StorageKind StorageKindOf(string name) => _storages.GetOrAdd(name, static (name, self) => self.Inspect(name), this);
+
+    private static StorageKind KindOf(IGrainStorage? provider, string name, HashSet<object> seen)
+    {
+        if (provider is null)
+        {
+            return StorageKind.Missing;
+        }
+
+        if (provider is IGranaryStorage own)
+        {
+            return own.Serves(name) ? StorageKind.Granary : StorageKind.Other;
+        }
+
+        const BindingFlags Fields = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+        for (var type = provider.GetType(); type is not null; type = type.BaseType)
+        {
+            var inner = type.GetFields(Fields).Select(field => field.GetValue(provider)).OfType<IGrainStorage>().Where(seen.Add);
+            if (inner.Any(one => KindOf(one, name, seen) >= StorageKind.Wrapped))
+            {
+                return StorageKind.Wrapped;
+            }
+        }
+
+        return StorageKind.Other;
+    }
+
+    private GrainModel Of(Type grainClass) =>
+        _ofType.GetOrAdd(types.GetGrainType(grainClass), type => new GrainModel(grainClass, type, this))!;
+
+    private GrainModel? Describe(GrainType type) =>
+        classes.TryGetGrainClass(type, out var grainClass) ? new GrainModel(grainClass, type, this) : null;
+
+    private StorageKind Inspect(string name)
+    {
+        var named = KindOf(services.GetKeyedService<IGrainStorage>(name), name, seen: []);
+        if (name != ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME || services.GetService<IGrainStorage>() is not { } unnamed)
+        {
+            return named;
+        }
+
+        // A state that names no storage gets the registration without a key.
+        return (StorageKind)Math.Clamp((int)named, (int)StorageKind.Other, (int)KindOf(unnamed, name, seen: []));
+    }
+}
+
+/// <summary>What a silo has registered under the name of a grain storage, from the least to the most that Granary can guarantee.</summary>
+internal enum StorageKind
+{
+    Missing,
+    Other,
+
+    /// <summary>A class that has Granary's provider in a field. Only an activation's reads show whether it uses that.</summary>
+    Wrapped,
+    Granary,
+}

@@ -1,0 +1,105 @@
+using Granary.Orleans.Tests.OneTxn;
+using Granary.Orleans.Tests.Queues;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Runtime.Hosting;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Tests.Activations;
+
+/// <summary>A storage that the application has written counts as Granary's only if it passes the grain's calls on.</summary>
+public sealed class ForeignStorageTests(BothServers servers) : IAsyncDisposable
+{
+    private readonly QueueCluster _cluster = new(servers.Of(Product.Granary).Address);
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_storage_that_replaces_ours_fails_the_start_for_handlers_and_indexes(bool hasKey)
+    {
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => _cluster.AddAccountSilo(silo =>
+        {
+            AccountCluster.AddIndexes(silo);
+            var own = new Wrapper(inner: null);
+            _ = hasKey ? silo.Services.AddGrainStorage("Default", (_, _) => own) : silo.Services.AddSingleton<IGrainStorage>(own);
+        }));
+
+        Assert.Contains("ScriptGrain cannot be an IQueueHandler, because it has no state in", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("UserGrain, because it is in the storage 'Default', which is not", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_wrapper_that_passes_each_call_on_sees_the_writes_of_a_handler()
+    {
+        var wrapper = await Start(static inner => new Wrapper(inner));
+
+        await _cluster.Handle(static async grain => grain.Sell(1));
+
+        Assert.Equal(1, wrapper.Writes);
+        await _cluster.AssertSold([1]);
+    }
+
+    [Fact]
+    public async Task A_wrapper_that_keeps_a_state_elsewhere_fails_its_activation()
+    {
+        await Start(static inner => new Wrapper(inner) { Bypasses = true });
+
+        var refusal = await Assert.ThrowsAnyAsync<Exception>(() => _cluster.Save("a", new Account { Email = "a" }));
+
+        Assert.Contains("has not read the state 'account' of user/a from Granary", refusal.ToString(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_wrapper_that_passes_a_copy_on_cannot_lose_the_change_of_a_handler()
+    {
+        await Start(static inner => new Wrapper(inner) { Copies = true });
+
+        await _cluster.Handle(static async grain => grain.Sell(1));
+
+        Assert.Contains("the grain's own state object", Assert.Single(await _cluster.ListLetters()).Error, StringComparison.Ordinal);
+    }
+
+    private async Task<Wrapper> Start(Func<IGrainStorage, Wrapper> wrap)
+    {
+        _cluster.Options += static queues => queues.RetryTime = TimeSpan.FromMilliseconds(300);
+        await _cluster.AddAccountSilo(silo =>
+        {
+            AccountCluster.AddIndexes(silo);
+            var inner = silo.Services.Last(static one => one.ServiceType == typeof(IGrainStorage) && "Default".Equals(one.ServiceKey));
+            silo.Services.AddGrainStorage("Default", (all, name) => wrap((IGrainStorage)inner.KeyedImplementationFactory!(all, name)));
+        });
+        return (Wrapper)_cluster.Services.GetRequiredService<IGrainStorage>();
+    }
+
+    private sealed class Wrapper(IGrainStorage? inner) : IGrainStorage
+    {
+        public bool Bypasses { get; init; }
+
+        public bool Copies { get; init; }
+
+        public int Writes { get; private set; }
+
+        public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+            Pass(grainState, state => inner!.ReadStateAsync(stateName, grainId, state));
+
+        public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+        {
+            Writes++;
+            return Pass(grainState, state => inner!.WriteStateAsync(stateName, grainId, state));
+        }
+
+        public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+            Pass(grainState, state => inner!.ClearStateAsync(stateName, grainId, state));
+
+        private async Task Pass<T>(IGrainState<T> own, Func<IGrainState<T>, Task> call)
+        {
+            if (!Bypasses)
+            {
+                var passed = Copies ? new GrainState<T>(own.State, own.ETag) : own;
+                await call(passed);
+                (own.State, own.ETag, own.RecordExists) = (passed.State, passed.ETag, passed.RecordExists);
+            }
+        }
+    }
+}
