@@ -1,9 +1,6 @@
-using System.Globalization;
-using System.Net;
 using Granary.Orleans.Tests.Queues;
 using Granary.Orleans.Tests.Transactions;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Streams;
@@ -17,21 +14,6 @@ public sealed class HandlerLedgerTests(BothServers servers)
     private const int Hops = 30;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
-    internal static Task RunWorker(string store, string id, string port, string seed)
-    {
-        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
-        builder.Services.AddSingleton(new Random(int.Parse(seed, CultureInfo.InvariantCulture)));
-        builder.Services.AddGranaryClient(client => client.Endpoints.Add(store));
-        builder.UseOrleans(silo => silo
-            .UseGranaryClustering()
-            .AddGranaryGrainStorageAsDefault()
-            .AddGranaryGrainStorage("PubSubStore")
-            .AddGranaryQueueStreams(GranaryQueueStreams.ProviderName, static queues => queues.QueueCount = 4)
-            .Configure<ClusterOptions>(cluster => cluster.ClusterId = cluster.ServiceId = id)
-            .ConfigureEndpoints(IPAddress.Loopback, int.Parse(port, CultureInfo.InvariantCulture), gatewayPort: 0));
-        return builder.Build().RunAsync();
-    }
 
     [Theory]
     [InlineData(Product.Etcd)]

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Xunit.MicrosoftTestingPlatform;
 
@@ -16,9 +17,15 @@ internal static class EntryPoint
             return await Moving.KilledMove.Run(move);
         }
 
-        if (args is ["ledger", var address, var id, var siloPort, var seed])
+        if (args is ["ledger", .. var ledger])
         {
-            await OneTxn.HandlerLedgerTests.RunWorker(address, id, siloPort, seed);
+            await OneTxn.WorkerSilo.Run(ledger, static (silo, seed) => silo.Services.AddSingleton(new Random(seed)));
+            return 0;
+        }
+
+        if (args is ["sales", .. var sales])
+        {
+            await OneTxn.WorkerSilo.Run(sales, Activations.ActivationModelTests.Configure);
             return 0;
         }
 
