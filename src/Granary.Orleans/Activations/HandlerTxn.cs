@@ -24,11 +24,10 @@ internal sealed class HandlerTxn
     /// <exception cref="InvalidOperationException">The grain's state object is not one that Granary has read.</exception>
     public HandlerTxn(UnitOfWork unit, TrackedState? state, GrainCall call, TimeProvider clock)
     {
-        var storage = unit.Model!.StateIn(unit.Grain!);
-        if (state is null || storage is null || !IsSameObject(state, storage))
+        if (state is null || unit.Model!.StatesIn(unit.Grain!).FirstOrDefault(one => IsSameObject(state, one)) is not { } storage)
         {
             throw new InvalidOperationException(
-                $"{unit.Model.Class} is an IQueueHandler, so Granary's provider must read its state at the activation. A storage that " +
+                $"{unit.Id} is an IQueueHandler, so Granary's provider must read its state at the activation. A storage that " +
                 "wraps that provider must pass it the grain's own state object.");
         }
 

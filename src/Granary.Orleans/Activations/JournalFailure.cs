@@ -22,7 +22,7 @@ internal sealed class JournalFailure
     /// <summary>A retry is right after an outage or a conflict. After an expiry, it would apply the events to a new state.</summary>
     public static bool IsLasting(Exception failure, TrackedState state) => failure switch
     {
-        InconsistentStateException conflict => conflict.StoredEtag is null && state.ExpiresAt is not null,
+        InconsistentStateException conflict => state.IsLost || (conflict.StoredEtag is null && state.ExpiresAt is not null),
         GranaryException store => StoreFaultLog.IsOverLimit(store),
         _ => failure is not OperationCanceledException,
     };

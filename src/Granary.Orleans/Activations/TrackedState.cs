@@ -84,5 +84,6 @@ internal sealed class TrackedState<T>(GranaryGrainStorage storage, string name, 
 
     public override Task ReadAgain() => Storage.ReadStored(Name, Grain, Memory, CancellationToken.None);
 
-    public override Task ClearIn(IGrainStorage provider) => provider.ClearStateAsync(Name, Grain, Memory);
+    public override Task ClearIn(IGrainStorage provider) =>
+        provider.ClearStateAsync(Name, Grain, new GrainState<T>(Memory.State, ETag) { RecordExists = true });
 }

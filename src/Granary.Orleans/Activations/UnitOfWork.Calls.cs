@@ -50,7 +50,8 @@ internal sealed partial class UnitOfWork
     public HandlerTxn BeginTxn()
     {
         RequireNotAbandoned();
-        return Txn = new HandlerTxn(this, _states.FirstOrDefault(), CurrentCall!, silo.Clock);
+        var state = Array.Find(_states, state => state.Name == model!.States[0].Name);
+        return Txn = new HandlerTxn(this, state, CurrentCall!, silo.Clock);
     }
 
     /// <exception cref="InvalidOperationException">The write has not reached Granary's grain storage.</exception>
@@ -64,12 +65,10 @@ internal sealed partial class UnitOfWork
         Txn = null;
     }
 
-    /// <summary>Stages the item that a function returns. The call is halfway even if this throws, because its change may be too.</summary>
+    /// <summary>Stages the item that a function returns. The call is halfway even if the item is refused, as its change may be.</summary>
     /// <exception cref="InvalidOperationException">No write could store the item together with its change.</exception>
     public void Stage(Func<StagedItem> create)
     {
-        var call = CurrentCall;
-        call?.IsHalfway = true;
         var error = model!.OutboxError;
         if (error == "" && _states is [] && !Array.Exists(model.States, state => silo.IsUnwrapped(state.Storage)))
         {
@@ -82,6 +81,8 @@ internal sealed partial class UnitOfWork
         }
 
         RequireNotAbandoned();
+        var call = CurrentCall;
+        call?.IsHalfway = true;
         var item = create();
         item.Call = call;
         Items ??= new StagedItems();

@@ -67,11 +67,11 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
                 $"{id} has read its state in an IQueueHandler, which would undo earlier items. Throw to discard a change."));
         }
 
-        if (_states is [var only] && only == state && Items?.HasUntried is true)
+        // Which of several states the items belong to is known only at the write.
+        Items?.MarkUndone(state.Key);
+        if (_states is [var only] && only == state)
         {
-            throw Abandon(new InvalidOperationException(
-                $"{id} has read its state between staging an item and writing. Read it first, or call GranaryOutbox.Clear to discard " +
-                "the items with the changes."));
+            RequireNotUndone(state);
         }
 
         return Accept(state);
@@ -187,9 +187,20 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
     {
         RequireNotAbandoned();
         RequireNoOtherCallHalfway();
+        RequireNotUndone(state);
         if (state.IsLost || (!isClear && HasExpired(state)))
         {
             throw new InconsistentStateException($"The state of {state.Key} has expired.", storedEtag: null, state.ETag);
+        }
+    }
+
+    private void RequireNotUndone(TrackedState state)
+    {
+        if (Items?.IsUndone(state.Key) is true)
+        {
+            throw Abandon(new InvalidOperationException(
+                $"{id} has read its state between staging an item and writing. Read it first, or call GranaryOutbox.Clear to discard " +
+                "the items with the changes."));
         }
     }
 
@@ -207,7 +218,7 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
     private async Task Accept(TrackedState state)
     {
         // Those calls hold the old object, or have changed it. Their next write would store the rest of their change by itself.
-        state.IsLost |= HasExpired(state) && HasOtherCalls;
+        state.IsLost |= HasExpired(state) && (HasOtherCalls || state.Kind == StateKind.Journal);
         Items?.Remove(item => item.StateKey == state.Key, failure: "The state was read again.");
         while (state.StoredExpiry <= silo.Clock.GetUtcNow())
         {
@@ -215,6 +226,8 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
             {
                 // Outside the grain's turn, so that none of its staged items go with this. The registered provider may be that of a move.
                 await Task.Run(() => state.ClearIn(silo.RegisteredStorage(state.Storage.Name)));
+                state.Reset();
+                (state.ETag, state.Exists) = (null, false);
             }
             catch (InconsistentStateException)
             {
@@ -232,11 +245,8 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         foreach (var state in Array.FindAll(_states, state => state.Kind == StateKind.Plain && HasExpired(state)))
         {
             await state.ReadAgain();
-            if (_states.Length == 1)
-            {
-                Items?.Remove(static _ => true, failure: "The state has expired.");
-            }
-
+            Items?.MarkUndone(state.Key);
+            Items?.Remove(_ => _states.Length == 1, failure: "The state has expired.");
             await Accept(state);
         }
     }
@@ -260,7 +270,7 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
     }
 
     // A grain can use the provider directly, with any number of names. Such a state is kept only while it has a time.
-    private TrackedState Track<T>(GranaryGrainStorage storage, string name, IGrainState<T> memory)
+    private TrackedState<T> Track<T>(GranaryGrainStorage storage, string name, IGrainState<T> memory)
     {
         foreach (var known in _states)
         {
@@ -282,6 +292,11 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         if (_isSettingUp || declared is not null || activation is null)
         {
             _states = [.. _states, state];
+        }
+
+        if (activation is not null && !silo.IsUnwrapped(storage.Name))
+        {
+            silo.Remember(memory, this);
         }
 
         return state;

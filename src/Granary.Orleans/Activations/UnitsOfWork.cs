@@ -23,8 +23,8 @@ internal sealed class UnitsOfWork(
 {
     private readonly ConcurrentDictionary<Type, StateRules> _rules = new();
 
-    // By the state object of a caller outside its grain, which then saves a read with each further write, as a grain does.
-    private readonly ConditionalWeakTable<object, UnitOfWork> _outside = [];
+    // For callers outside a grain's turn. A unit of their own saves each further write a read, as that of a grain does.
+    private readonly ConditionalWeakTable<object, UnitOfWork> _ofStateObject = [];
 
     public ILogger Logger => logger;
 
@@ -72,8 +72,21 @@ internal sealed class UnitsOfWork(
             return caller.GetComponent<UnitOfWork>() ?? Attach(caller);
         }
 
-        return memory is null || RulesOf(stored).Indexes is [] ? new UnitOfWork(this, grain) : OfOutsider(grain, memory);
+        if (memory is not null && _ofStateObject.TryGetValue(memory, out var known) && known.Id == grain)
+        {
+            return known.Model is null ? known : Bypass(known);
+        }
+
+        var unit = new UnitOfWork(this, grain);
+        if (memory is not null && RulesOf(stored).Indexes.Length > 0)
+        {
+            Remember(memory, unit);
+        }
+
+        return unit;
     }
+
+    public void Remember(object memory, UnitOfWork unit) => _ofStateObject.AddOrUpdate(memory, unit);
 
     public StateRules RulesOf(Type stored) => _rules.GetOrAdd(stored, static (stored, self) => self.FindRules(stored), this);
 
@@ -82,14 +95,17 @@ internal sealed class UnitsOfWork(
     /// <summary>Whether no class of the application is between the grain and Granary's provider.</summary>
     public bool IsUnwrapped(string storage) => models.StorageKindOf(storage) == StorageKind.Granary;
 
-    private UnitOfWork OfOutsider(GrainId grain, object memory)
+    // A wrapper of the provider has left the grain's scheduler, on which alone the grain's unit can run.
+    private UnitOfWork Bypass(UnitOfWork ofGrain)
     {
-        if (!_outside.TryGetValue(memory, out var unit) || unit.Id != grain)
+        if (ofGrain.Txn is not null || ofGrain.Items?.All.Count > 0)
         {
-            _outside.AddOrUpdate(memory, unit = new UnitOfWork(this, grain));
+            throw new InvalidOperationException(
+                $"The grain storage of {ofGrain.Id} has called Granary's provider outside the grain's turn, so its state would be " +
+                "stored without its items. Remove ConfigureAwait(false) and Task.Run from the class that wraps the provider.");
         }
 
-        return unit;
+        return new UnitOfWork(this, ofGrain.Id);
     }
 
     private StateRules FindRules(Type stored) =>

@@ -64,8 +64,8 @@ internal sealed class GrainModel
         && _silo.StorageKindOf(state.Storage) == StorageKind.Wrapped
         && (Handler is not null || _silo.Indexes.Any(index => Covers(index, state.Type))));
 
-    /// <summary>Returns the one state of a handler.</summary>
-    public IStorage? StateIn(object grain) => _stateFields.Select(field => field.GetValue(grain)).OfType<IStorage>().FirstOrDefault();
+    /// <summary>Returns the states in a grain's fields, also that of a <c>Grain&lt;TState&gt;</c>. Orleans does not list them.</summary>
+    public IEnumerable<IStorage> StatesIn(object grain) => _stateFields.Select(field => field.GetValue(grain)).OfType<IStorage>();
 
     private static bool IsStateField(FieldInfo field) => field.FieldType.IsAssignableTo(typeof(IStorage));
 

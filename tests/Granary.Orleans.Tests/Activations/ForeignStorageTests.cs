@@ -50,14 +50,17 @@ public sealed class ForeignStorageTests(BothServers servers) : IAsyncDisposable
         Assert.Contains("has not read the state 'account' of user/a from Granary", refusal.ToString(), StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task A_wrapper_that_passes_a_copy_on_cannot_lose_the_change_of_a_handler()
+    [Theory]
+    [InlineData(true, "the grain's own state object")]
+    [InlineData(false, "Remove ConfigureAwait(false)")]
+    public async Task A_wrapper_that_passes_a_copy_on_or_leaves_the_turn_stores_nothing_of_a_handler(bool copies, string remedy)
     {
-        await Start(static inner => new Wrapper(inner) { Copies = true });
+        await Start(inner => new Wrapper(inner) { Copies = copies, LeavesTurn = !copies });
 
         await _cluster.Handle(static async grain => grain.Sell(1));
 
-        Assert.Contains("the grain's own state object", Assert.Single(await _cluster.ListLetters()).Error, StringComparison.Ordinal);
+        Assert.Contains(remedy, Assert.Single(await _cluster.ListLetters()).Error, StringComparison.Ordinal);
+        Assert.Null(await _cluster.Stored());
     }
 
     private async Task<Wrapper> Start(Func<IGrainStorage, Wrapper> wrap)
@@ -78,15 +81,18 @@ public sealed class ForeignStorageTests(BothServers servers) : IAsyncDisposable
 
         public bool Copies { get; init; }
 
+        public bool LeavesTurn { get; init; }
+
         public int Writes { get; private set; }
 
         public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
             Pass(grainState, state => inner!.ReadStateAsync(stateName, grainId, state));
 
-        public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+        public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
         {
             Writes++;
-            return Pass(grainState, state => inner!.WriteStateAsync(stateName, grainId, state));
+            await Task.CompletedTask.ConfigureAwait(LeavesTurn ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
+            await Pass(grainState, state => inner!.WriteStateAsync(stateName, grainId, state));
         }
 
         public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>

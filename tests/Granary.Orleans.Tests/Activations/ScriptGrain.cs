@@ -18,7 +18,9 @@ internal interface IScriptGrain : IGrainWithStringKey
     IAsyncEnumerable<int> Enumerate(Guid script);
 }
 
+#pragma warning disable ORLEANS0004
 [GenerateSerializer]
+#pragma warning restore ORLEANS0004
 internal sealed class Draft
 {
     [Id(0)]
@@ -37,9 +39,7 @@ internal sealed class Draft
     public string[] Tags { get; set; } = [];
 
     /// <summary>The storage's serializer stores it, and Orleans' own does not.</summary>
-#pragma warning disable ORLEANS0004
     public string? Note { get; set; }
-#pragma warning restore ORLEANS0004
 }
 
 /// <summary>Runs a test's code in each kind of call, and as a handler. Its items go to the reader of its key.</summary>

@@ -103,6 +103,26 @@ public sealed class OutboxTests(BothServers servers) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_read_of_one_of_several_states_keeps_only_that_state_from_storing_the_items()
+    {
+        await _cluster.In("a", static async grain =>
+        {
+            grain.Outbox.Add(grain.Stream("r"), 1);
+            await grain.Visits.ReadStateAsync();
+            await grain.State.WriteStateAsync();
+            await grain.Visits.WriteStateAsync();
+
+            grain.State.State = new Account { Age = 2 };
+            grain.Outbox.Add(grain.Stream("r"), 2);
+            await grain.State.ReadStateAsync();
+            var refusal = await Assert.ThrowsAsync<OrleansException>(grain.State.WriteStateAsync);
+            Assert.Contains("between staging an item and writing", refusal.Message, StringComparison.Ordinal);
+        });
+
+        await AssertReceived(1);
+    }
+
+    [Fact]
     public async Task The_items_follow_those_that_the_grain_has_not_awaited()
     {
         var released = new TaskCompletionSource<WriteFault>(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -12,7 +12,7 @@ internal sealed class GrainOutbox(UnitsOfWork silo, IServiceProvider services) :
     // Null in any other scope than that of an activation, such as a web request.
     private readonly IGrainContext? _grain = silo.Current.ActivationServices == services ? silo.Current : null;
 
-    private protected override int StagedCount => (Unit?.Items?.All.Count ?? 0) - (Unit?.Txn?.EarlierItems ?? 0);
+    private protected override int StagedCount => Unit?.Items?.All.Skip(Unit.Txn?.EarlierItems ?? 0).Count() ?? 0;
 
     private UnitOfWork? Unit => field ??= _grain?.GetComponent<UnitOfWork>();
 

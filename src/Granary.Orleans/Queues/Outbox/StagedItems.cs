@@ -19,6 +19,9 @@ internal sealed class StagedItems
     private readonly List<StagedItem> _items = [];
     private readonly HashSet<(QueueServices, StreamId)> _streams = [];
     private readonly HashSet<string> _scheduled = [];
+
+    // The states that were read again while an item was here that no write had tried to store.
+    private readonly List<(string StateKey, StagedItem Item)> _undone = [];
     private int _bytes;
 
     public IReadOnlyList<StagedItem> All => _items;
@@ -26,9 +29,6 @@ internal sealed class StagedItems
     /// <summary>The used share of the nearest limit.</summary>
     public double Fullness =>
         Math.Max((double)_bytes / MaxBytes, Math.Max((double)_streams.Count / MaxStreams, (double)_scheduled.Count / MaxScheduled));
-
-    /// <summary>Whether no write has tried to store some of them.</summary>
-    public bool HasUntried => _items.Exists(static item => item.StateKey is null);
 
     /// <summary>Returns the write of some items, when their streams have room.</summary>
     public static async Task<StoreWrite?> Prepare(List<StagedItem> items, CancellationToken cancellationToken)
@@ -42,6 +42,16 @@ internal sealed class StagedItems
             .Select(item => item.Queues.Scheduled.Prepare(item.Change!, cancellationToken));
         return StoreWrite.Combine(await Task.WhenAll(entries.Concat(changes)));
     }
+
+    /// <summary>Records that a state has lost its unsaved changes, to which any item that has no state yet may belong.</summary>
+    public void MarkUndone(string stateKey)
+    {
+        _undone.RemoveAll(one => one.StateKey == stateKey);
+        _undone.AddRange(_items.Where(static item => item.StateKey is null).Select(item => (stateKey, item)));
+    }
+
+    /// <summary>Whether a write of a state would store such an item.</summary>
+    public bool IsUndone(string stateKey) => _undone.Exists(one => one.StateKey == stateKey && one.Item.StateKey is null);
 
     /// <summary>Returns the items that a write of a state stores. They belong to that state from now on.</summary>
     public List<StagedItem> Claim(string stateKey)
@@ -79,6 +89,7 @@ internal sealed class StagedItems
 
         Activity.Current = current is { IsStopped: false } ? current : null;
         _items.RemoveAll(isRemoved);
+        _undone.RemoveAll(one => isRemoved(one.Item));
         _streams.Clear();
         _scheduled.Clear();
         _bytes = 0;
