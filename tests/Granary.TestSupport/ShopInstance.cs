@@ -3,7 +3,7 @@ using Granary.Protos;
 
 namespace Granary.TestSupport;
 
-/// <summary>A member that runs <c>Granary.TestShop</c>, and the calls that tests make to that application.</summary>
+/// <summary>A member that runs <c>Granary.TestShop</c> or <c>Granary.TestBank</c>, and the calls that tests make to it.</summary>
 public sealed class ShopInstance
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Extended };
