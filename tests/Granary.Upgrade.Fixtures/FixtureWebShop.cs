@@ -66,8 +66,15 @@ public static class FixtureWebShop
         return isDelivered ? throw new InvalidOperationException("The queues have no backlog.") : content;
     }
 
-    /// <summary>The queues keep their items while a required subscriber is missing.</summary>
+    /// <summary>Makes the shop's subscribers fail. With the default retry time, their items stay in the queues.</summary>
     internal static void HoldQueues(Server server)
+    {
+        server.Variables.Remove(Queues + "RetryTime");
+        server.Variables["SHOP_HOLDS"] = "true";
+    }
+
+    /// <summary>Makes the queues keep the items that they have delivered, for a required subscriber that is missing.</summary>
+    internal static void KeepDeliveredItems(Server server)
     {
         server.Variables[Queues + "ProviderType"] = "Granary";
         server.Variables[Queues + "RequiredSubscribers__0"] = "MissingGrain";

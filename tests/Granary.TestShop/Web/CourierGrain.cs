@@ -33,9 +33,13 @@ internal sealed class CourierGrain(IGranaryClient store) : Grain, ICourierGrain,
         ? handleFactory.Create<Commit>().ResumeAsync(Note)
         : handleFactory.Create<string>().ResumeAsync(Visit);
 
-    private Task Visit(string stop, StreamSequenceToken? token) => stop == "nowhere"
-        ? throw new InvalidOperationException("The courier cannot find this stop.")
-        : store.PutAsync($"visited/{stop}", "");
+    private Task Visit(string stop, StreamSequenceToken? token)
+    {
+        DeliveryHold.ThrowIfSet();
+        return stop == "nowhere"
+            ? throw new InvalidOperationException("The courier cannot find this stop.")
+            : store.PutAsync($"visited/{stop}", "");
+    }
 
     private Task Note(Commit commit, StreamSequenceToken? token) =>
         Task.WhenAll(commit.Events.Select(change => store.PutAsync($"noted/{change.Kv.Key.ToStringUtf8()}", "")));

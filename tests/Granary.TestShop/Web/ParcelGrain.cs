@@ -25,6 +25,7 @@ internal sealed class ParcelGrain([PersistentState("parcels")] IPersistentState<
 
     private async Task Receive(int number, StreamSequenceToken? token)
     {
+        DeliveryHold.ThrowIfSet();
         if (number >= await Count())
         {
             count.State = number == count.State ? number + 1 : -1;
