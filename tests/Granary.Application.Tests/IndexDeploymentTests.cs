@@ -13,12 +13,14 @@ public sealed class IndexDeploymentTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
+    [Theory]
+    [InlineData(Releases.BeforeIndexRecords)]
+    [InlineData(Releases.Last)]
     [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.GitHistory)]
-    public async Task Those_of_the_last_release_refuse_no_query_in_a_rolling_deployment_and_work_after_a_rollback()
+    public async Task Those_of_a_release_refuse_no_query_in_a_rolling_deployment_and_work_after_a_rollback(string commit)
     {
-        var release = await Releases.Shop(Releases.Last, Cancellation);
+        var release = await Releases.Shop(commit, Cancellation);
         await using var cluster = await Start(release);
         var registered = 0;
         foreach (var shop in cluster.Founders)

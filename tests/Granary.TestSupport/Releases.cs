@@ -15,8 +15,11 @@ public static class Releases
     /// <summary>0.2.0-alpha.0.973, whose named stores have no zones, repair, CAs or rates.</summary>
     public const string BeforeVersion5 = "3d3639c";
 
-    /// <summary>0.2.0-alpha.0.1373.</summary>
-    public const string Last = "9241692";
+    /// <summary>0.2.0-alpha.0.1373, whose silos keep their indexes in an earlier form.</summary>
+    public const string BeforeIndexRecords = "9241692";
+
+    /// <summary>0.2.0-alpha.0.1561.</summary>
+    public const string Last = "b5d7ca0";
 
     /// <summary>Returns the server of a release. The first call builds it.</summary>
     public static Task<string> Program(string commit, CancellationToken cancellationToken)
@@ -30,5 +33,12 @@ public static class Releases
     {
         Needs.Use(Need.GitHistory);
         return Tool.Build("tools/get-release", cancellationToken, commit, "Shop");
+    }
+
+    /// <summary>Returns the test bank on the libraries of a release. The first call builds it.</summary>
+    public static Task<string> Bank(string commit, CancellationToken cancellationToken)
+    {
+        Needs.Use(Need.GitHistory);
+        return Tool.Build("tools/get-release", cancellationToken, commit, "Bank");
     }
 }

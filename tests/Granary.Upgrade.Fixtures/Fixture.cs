@@ -32,6 +32,12 @@ public sealed record Fixture(string Release, string Name)
     public const string MoveStarted = "move-started";
     public const string MoveFinished = "move-finished";
     public const string MovedBack = "moved-back";
+    public const string Handlers = "handlers";
+    public const string Scheduled = "scheduled";
+    public const string Expiries = "expiries";
+    public const string CompoundIndexes = "compound-indexes";
+    public const string Shapes = "shapes";
+    public const string Secret = "secret";
     public const string Backup = "backup";
     public const string EncryptedBackup = "encrypted-backup";
 

@@ -19,9 +19,7 @@ public static class FixtureIndexes
             lines.Add($"{query}: {await Find(shop, query)}");
         }
 
-        var keys = await shop.ReadFolder("orleans/default/indexes");
-        var entries = keys.Select(static entry => $"{entry.Key.ToStringUtf8()} at {entry.ModRevision}");
-        return [.. lines, .. entries.Where(static entry => entry.Contains("/entries/", StringComparison.Ordinal))];
+        return [.. lines, .. await IndexQueries.Entries(shop)];
     }
 
     /// <summary>Starts the shop, fills it and stops it. Returns the content.</summary>
@@ -46,24 +44,5 @@ public static class FixtureIndexes
         return parcels.All(static count => count == "0") ? content : throw new InvalidOperationException("The queues have no backlog.");
     }
 
-    // An index refuses queries while it is built or checked.
-    private static async Task<string> Find(ShopInstance shop, string query)
-    {
-        var customers = "";
-        await Eventually.Holds("the index is ready", TryFind, TimeSpan.FromMinutes(1), CancellationToken.None);
-        return customers;
-
-        async Task<bool> TryFind()
-        {
-            try
-            {
-                customers = await shop.Call("find", query);
-                return true;
-            }
-            catch (HttpRequestException refusal) when (refusal.Message.StartsWith("IndexNotReadyException", StringComparison.Ordinal))
-            {
-                return false;
-            }
-        }
-    }
+    private static Task<string> Find(ShopInstance shop, string query) => IndexQueries.Call(shop, "find", query);
 }

@@ -85,23 +85,40 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         // The shop needs indexes and moves, which were released with this flag.
         if (help.Contains("--restore-to", StringComparison.Ordinal))
         {
-            await WriteApplications(await Releases.Shop(commit, cancellationToken));
+            await WriteShop(await Releases.Shop(commit, cancellationToken));
+        }
+
+        // The bank needs handlers, due times and compound indexes, which were released with this flag.
+        if (help.Contains("--secret-file", StringComparison.Ordinal))
+        {
+            await WriteBank(await Releases.Bank(commit, cancellationToken));
         }
     }
 
-    private async Task WriteApplications(string program)
+    private async Task WriteShop(string program)
     {
-        await WriteShop(Fixture.WebApplication, FixtureWebShop.Write);
-        await WriteShop(Fixture.Handles, FixtureHandles.Write);
-        await WriteShop(Fixture.Indexes, FixtureIndexes.Write);
+        await WriteApplication(Fixture.WebApplication, program, FixtureWebShop.Write);
+        await WriteApplication(Fixture.Handles, program, FixtureHandles.Write);
+        await WriteApplication(Fixture.Indexes, program, FixtureIndexes.Write);
         await using var move = new FixtureMove(program, cancellationToken);
         await move.Write((name, content) => Save(name, move.Shop.Server.Home, content));
+    }
 
-        async Task WriteShop(string name, Func<ShopInstance, CancellationToken, Task<string[]>> write)
-        {
-            await using var server = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
-            Save(name, server.Home, await write(FixtureWebShop.AsShop(server, program, cancellationToken), cancellationToken));
-        }
+    private async Task WriteBank(string program)
+    {
+        await WriteApplication(Fixture.Shapes, program, FixtureShapes.Write);
+        await WriteApplication(Fixture.Handlers, program, FixtureHandlers.Write);
+        await WriteApplication(Fixture.Scheduled, program, FixtureScheduled.Write);
+        await WriteApplication(Fixture.Expiries, program, FixtureExpiries.Write);
+        await WriteApplication(Fixture.CompoundIndexes, program, FixtureCompoundIndexes.Write);
+        await using var cluster = await FixtureCluster.Prepare(Fixture.Secret, cancellationToken);
+        Save(Fixture.Secret, cluster.Home, await new FixtureSecret(cluster, program, cancellationToken).Write());
+    }
+
+    private async Task WriteApplication(string name, string program, Func<ShopInstance, CancellationToken, Task<string[]>> write)
+    {
+        await using var server = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
+        Save(name, server.Home, await write(FixtureWebShop.AsShop(server, program, cancellationToken), cancellationToken));
     }
 
     private async Task WriteStopped(string name)
