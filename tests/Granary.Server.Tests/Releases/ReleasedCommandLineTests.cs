@@ -11,7 +11,7 @@ namespace Granary.Server.Tests.Releases;
 /// <summary>Every released command, flag, environment variable and configuration file key is still accepted.</summary>
 public sealed class ReleasedCommandLineTests : IDisposable
 {
-    private static readonly JsonSerializerOptions Json = new() { Converters = { new ListenUrlConverter() } };
+    private static readonly JsonSerializerOptions Json = new() { Converters = { new ListenUrlConverter(), new SecretConverter() } };
 
     private static readonly ReleasedFlag[] AllFlags = [.. ReleasedList.Rows("flags.txt").Select(static row => new ReleasedFlag(row[0], row[1], row[2], row[3..]))];
     private static readonly ReleasedFlag[] AcceptedFlags = [.. AllFlags.Where(static flag => flag.Kind != "recognized")];
@@ -127,5 +127,15 @@ public sealed class ReleasedCommandLineTests : IDisposable
         public override ListenUrl Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) => ListenUrl.Parse(reader.GetString()!);
 
         public override void Write(Utf8JsonWriter writer, ListenUrl value, JsonSerializerOptions options) => writer.WriteStringValue(value.Text);
+    }
+
+    // A certificate has such properties too.
+    private sealed class SecretConverter : JsonConverter<ClusterSecret>
+    {
+        public override ClusterSecret Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            ClusterSecret.Parse(reader.GetString()!);
+
+        public override void Write(Utf8JsonWriter writer, ClusterSecret value, JsonSerializerOptions options) =>
+            writer.WriteStringValue(value.Text);
     }
 }
