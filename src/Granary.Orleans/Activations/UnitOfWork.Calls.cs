@@ -47,8 +47,14 @@ internal sealed partial class UnitOfWork
     }
 
     /// <summary>Makes the calling flow the only one that may write, and defers its writes.</summary>
-    public HandlerTxn BeginTxn()
+    public async ValueTask<HandlerTxn> BeginTxn()
     {
+        // A write that an earlier call has not awaited would end in the middle of the batch, or take its acknowledgement.
+        while (!_lastWrite.IsCompleted)
+        {
+            await _lastWrite.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        }
+
         RequireNotAbandoned();
         var state = Array.Find(_states, state => state.Name == model!.States[0].Name);
         return Txn = new HandlerTxn(this, state, CurrentCall!, silo.Clock);

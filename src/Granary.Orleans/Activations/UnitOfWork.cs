@@ -15,9 +15,7 @@ namespace Granary.Orleans.Activations;
 
 /// <summary>Owns what one activation has not yet stored, and stores each change in one txn. It runs in the grain's turns.</summary>
 /// <remarks>
-/// <para>
 /// Invariant: a change, its items, its index entries and its acknowledgement are stored together or not at all.
-/// </para>
 /// <list type="number">
 /// <item>The unit learns a state when Granary's storage reads it. It then knows the state's ETag and when it expires.</item>
 /// <item>A write takes the state's value, its indexed values and the staged items in one turn, and sends them as one txn.</item>
@@ -39,6 +37,7 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
     private const int MaxAttempts = 10;
 
     private TrackedState[] _states = [];
+    private Task _lastWrite = Task.CompletedTask;
     private bool _isAbandoned;
 
     public GrainId Id => id;
@@ -98,7 +97,8 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
                 return false;
             }
 
-            await Commit(state, isClear, part, cancellationToken);
+            _lastWrite = Commit(state, isClear, part, cancellationToken);
+            await _lastWrite;
             return true;
         }
         catch (Exception refusal) when (state.Kind == StateKind.Journal && JournalFailure.IsLasting(refusal, state))

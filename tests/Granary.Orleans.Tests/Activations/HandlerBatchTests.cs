@@ -7,11 +7,17 @@ namespace Granary.Orleans.Tests.Activations;
 public sealed class HandlerBatchTests(BothServers servers) : IAsyncLifetime
 {
     private readonly QueueCluster _cluster = new(servers.Of(Product.Granary).Address);
+    private readonly TaskCompletionSource _handlerCalled = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public async ValueTask InitializeAsync()
     {
         _cluster.Options += static queues => queues.RetryTime = TimeSpan.FromMilliseconds(300);
-        await _cluster.AddAccountSilo(static silo => silo
+        await _cluster.AddAccountSilo(silo => silo
+            .AddIncomingGrainCallFilter(call =>
+            {
+                _ = call.MethodName == "Handle" && _handlerCalled.TrySetResult();
+                return call.Invoke();
+            })
             .AddGranaryIndex<Draft>("name", static draft => draft.Name, unique: true)
             .AddGranaryExpiry<Draft>(static draft => draft.ExpiresAt));
     }
@@ -46,6 +52,28 @@ public sealed class HandlerBatchTests(BothServers servers) : IAsyncLifetime
 
         Assert.Equal([5], _cluster.ReceivedBy(ScriptCluster.Key));
         Assert.Equal(5, (await _cluster.Stored())?.Total);
+    }
+
+    [Fact]
+    public async Task A_handler_starts_after_a_write_that_an_earlier_call_has_not_awaited()
+    {
+        var gate = new Gate();
+        await _cluster.Call(static grain => grain.Draft.WriteStateAsync());
+        _cluster.Hosts[0].Calls().OnWrite = async request =>
+        {
+            await (FaultyCalls.HasKey(request, "/draft/") ? gate.Pass() : Task.CompletedTask);
+            return WriteFault.None;
+        };
+        await _cluster.Call(static async grain => grain.Draft.ClearStateAsync().Ignore());
+        await gate.Reached;
+
+        var handling = _cluster.Handle(static async grain => grain.Sell(grain.Draft.RecordExists ? 100 : 1));
+        await _handlerCalled.Task;
+        await _cluster.Script().Interleave(ScriptGrain.Save(Ignore));
+        gate.Open();
+
+        await handling;
+        await _cluster.AssertSold([1]);
     }
 
     [Fact]

@@ -30,7 +30,7 @@ internal sealed class HandlerExtension(IGrainContext grain) : IHandlerExtension
         using var run = new Run(batch, queues, unit, item => handler.Handle(grain.GrainInstance!, item, batch.Stream));
         try
         {
-            var txn = unit.BeginTxn();
+            var txn = await unit.BeginTxn();
             await run.HandleItems();
             await txn.Commit(acknowledgements.Write(batch.FirstEntry, first, run.Last, run.EndsMessage));
             unit.EndTxn();
