@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Granary.Orleans.Internals;
 using Granary.Orleans.Queues.Agent;
-using Granary.Streams.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.Runtime;
@@ -23,7 +22,7 @@ internal sealed class CallFilter(bool isOuter) : IIncomingGrainCallFilter
     }
 
     /// <summary>Awaits a part of the current call.</summary>
-    public static async Task Observe(Task invocation, IIncomingGrainCallContext context, UnitOfWork unit)
+    public static async Task Observe(Task invocation, UnitOfWork unit)
     {
         try
         {
@@ -31,8 +30,7 @@ internal sealed class CallFilter(bool isOuter) : IIncomingGrainCallFilter
         }
         catch (Exception failure)
         {
-            var isDelivery = SubscriberCalls.IsToSubscriber(context) || context.Request.GetInterfaceType() == typeof(IDeliveryExtension);
-            unit.OnFailed(failure, isDelivery);
+            unit.OnFailed(failure);
             throw;
         }
     }
@@ -51,7 +49,7 @@ internal sealed class CallFilter(bool isOuter) : IIncomingGrainCallFilter
 
         ObservedEnumeration.Intercept(context, unit);
         var invocation = MethodCall.IsNeeded(context, unit) ? new MethodCall(context, unit).Start() : context.Invoke();
-        return invocation.IsCompletedSuccessfully ? invocation : Observe(invocation, context, unit);
+        return invocation.IsCompletedSuccessfully ? invocation : Observe(invocation, unit);
     }
 
     private static async Task Run(IIncomingGrainCallContext context, UnitOfWork unit)
@@ -60,7 +58,7 @@ internal sealed class CallFilter(bool isOuter) : IIncomingGrainCallFilter
         try
         {
             await unit.Begin(call);
-            await Observe(context.Invoke(), context, unit);
+            await Observe(context.Invoke(), unit);
         }
         finally
         {

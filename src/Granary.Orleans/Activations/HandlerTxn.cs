@@ -21,16 +21,8 @@ internal sealed class HandlerTxn
     // A handler need not write, so only a comparison shows that it has changed a state that does not exist.
     private byte[]? _blank;
 
-    /// <exception cref="InvalidOperationException">The grain's state object is not one that Granary has read.</exception>
-    public HandlerTxn(UnitOfWork unit, TrackedState? state, GrainCall call, TimeProvider clock)
+    public HandlerTxn(UnitOfWork unit, TrackedState state, IStorage storage, GrainCall call, TimeProvider clock)
     {
-        if (state is null || unit.Model!.StatesIn(unit.Grain!).FirstOrDefault(one => IsSameObject(state, one)) is not { } storage)
-        {
-            throw new InvalidOperationException(
-                $"{unit.Id} is an IQueueHandler, so Granary's provider must read its state at the activation. A storage that " +
-                "wraps that provider must pass it the grain's own state object.");
-        }
-
         (_unit, _state, _storage, _clock, Call) = (unit, state, storage, clock, call);
         _existed = state.Exists;
         EarlierItems = unit.Items?.All.Count ?? 0;
@@ -88,16 +80,12 @@ internal sealed class HandlerTxn
     public Task Commit(StoreWrite acknowledgement)
     {
         Acknowledgement = acknowledgement;
-        return _state.Exists ? _storage.WriteStateAsync() : _storage.ClearStateAsync();
-    }
+        if (_state.Exists)
+        {
+            return _storage.WriteStateAsync();
+        }
 
-    // Orleans does not show the object that it passes to the provider, but does show its ETag.
-    private static bool IsSameObject(TrackedState state, IStorage storage)
-    {
-        var etag = state.ETag;
-        state.ETag = nameof(IsSameObject);
-        var isSame = storage.Etag == nameof(IsSameObject);
-        state.ETag = etag;
-        return isSame;
+        // If the state stays missing, the txn only requires that, and a wrapper must not see a clear.
+        return _existed ? _storage.ClearStateAsync() : _unit.Store(_state, isClear: true, part: null, CancellationToken.None);
     }
 }

@@ -40,7 +40,7 @@ internal sealed class MethodCall(IIncomingGrainCallContext call, UnitOfWork unit
 
     public async Task Start() => await (Grain is IIncomingGrainCallFilter filter ? filter.Invoke(this) : RunMethod());
 
-    public Task Invoke() => CallFilter.Observe(RunMethod(), call, unit);
+    public Task Invoke() => CallFilter.Observe(RunMethod(), unit);
 
     private async Task RunMethod()
     {

@@ -77,7 +77,7 @@ internal static class ObservedEnumeration
             {
                 if (failure is not null)
                 {
-                    _unit.OnFailed(failure, isDelivery: false);
+                    _unit.OnFailed(failure);
                 }
 
                 _unit.End(call);

@@ -2,6 +2,7 @@ using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
 using Orleans;
+using Orleans.Core;
 using Orleans.Runtime;
 using Orleans.Storage;
 
@@ -20,7 +21,13 @@ internal abstract class TrackedState(GranaryGrainStorage storage, string name, G
 
     public string Key => storage.KeyOf(name, grain);
 
-    public StateKind Kind { get; init; }
+    /// <summary>Null for a state from a factory.</summary>
+    public DeclaredState? Declared { get; init; }
+
+    public StateKind Kind => Declared?.Kind ?? StateKind.Plain;
+
+    /// <summary>Whether a class of the application is between the grain and Granary's provider.</summary>
+    public bool IsWrapped { get; init; }
 
     /// <summary>Whether Orleans reads it at the activation, and would take it along in a migration.</summary>
     public bool Migrates { get; init; }
@@ -45,12 +52,21 @@ internal abstract class TrackedState(GranaryGrainStorage storage, string name, G
 
     public UnsavedState ToUnsaved() => new(Key, ETag, Serialize().ToArray());
 
+    /// <summary>Whether a grain's state passes this very object to the provider. Orleans shows only its ETag.</summary>
+    public bool IsObjectOf(IStorage own)
+    {
+        var etag = ETag;
+        ETag = nameof(IsObjectOf);
+        var isSame = own.Etag == nameof(IsObjectOf);
+        ETag = etag;
+        return isSame;
+    }
+
     public abstract ReadOnlyMemory<byte> Serialize();
 
     /// <summary>Replaces the content with a new instance.</summary>
     public abstract void Reset();
 
-    /// <summary>Replaces the content with a serialized one, if that differs.</summary>
     public abstract void Restore(byte[] value);
 
     public abstract Task ReadAgain();
@@ -74,13 +90,7 @@ internal sealed class TrackedState<T>(GranaryGrainStorage storage, string name, 
 
     public override void Reset() => Memory.State = Storage.New<T>();
 
-    public override void Restore(byte[] value)
-    {
-        if (!Serialize().Span.SequenceEqual(value))
-        {
-            Memory.State = Storage.Deserialize<T>(value);
-        }
-    }
+    public override void Restore(byte[] value) => Memory.State = Storage.Deserialize<T>(value);
 
     public override Task ReadAgain() => Storage.ReadStored(Name, Grain, Memory, CancellationToken.None);
 

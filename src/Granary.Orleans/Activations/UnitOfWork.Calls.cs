@@ -1,5 +1,7 @@
+using Granary.Orleans.Grains;
 using Granary.Orleans.Queues.Outbox;
 using Microsoft.Extensions.Logging;
+using Orleans.Core;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Activations;
@@ -7,6 +9,9 @@ namespace Granary.Orleans.Activations;
 // The running calls, and the items that they stage.
 internal sealed partial class UnitOfWork
 {
+    private const string CopyError = "Granary's provider has not read the state in its field. Read it at the activation, and let a " +
+        "storage that wraps that provider pass it the grain's own state object";
+
     // A call is here twice while its enumeration runs.
     private readonly List<GrainCall> _calls = [];
 
@@ -18,6 +23,7 @@ internal sealed partial class UnitOfWork
     /// <summary>The call runs when the task has completed.</summary>
     public Task Begin(GrainCall call)
     {
+        (_isSettingUp, _unsaved) = (false, null);
         _calls.Add(call);
         GrainCall.OfFlow = call;
         foreach (var state in _states)
@@ -36,11 +42,10 @@ internal sealed partial class UnitOfWork
 
     public void End(GrainCall call) => _calls.Remove(call);
 
-    /// <param name="failure">What the current call has thrown.</param>
-    /// <param name="isDelivery">Whether it is repeated, and would then stage again even the items that a write has tried.</param>
-    public void OnFailed(Exception failure, bool isDelivery)
+    /// <summary>Abandons the unit if the current call has items that are not stored. Its retry would stage them again.</summary>
+    public void OnFailed(Exception failure)
     {
-        if (CurrentCall is { } call && (call.IsHalfway || (isDelivery && Items?.All.Any(item => item.Call == call) is true)))
+        if (CurrentCall is { } call && (call.IsHalfway || Items?.All.Any(item => item.Call == call) is true))
         {
             Abandon(failure);
         }
@@ -56,8 +61,12 @@ internal sealed partial class UnitOfWork
         }
 
         RequireNotAbandoned();
-        var state = Array.Find(_states, state => state.Name == model!.States[0].Name);
-        return Txn = new HandlerTxn(this, state, CurrentCall!, silo.Clock);
+        if (Array.Find(_states, static state => state.Declared is not null) is not { } own || StorageOf(own) is not { } storage)
+        {
+            throw new InvalidOperationException($"{id} cannot be an IQueueHandler, because {CopyError}.");
+        }
+
+        return Txn = new HandlerTxn(this, own, storage, CurrentCall!, silo.Clock);
     }
 
     /// <exception cref="InvalidOperationException">The write has not reached Granary's grain storage.</exception>
@@ -75,13 +84,7 @@ internal sealed partial class UnitOfWork
     /// <exception cref="InvalidOperationException">No write could store the item together with its change.</exception>
     public void Stage(Func<StagedItem> create)
     {
-        var error = model!.OutboxError;
-        if (error == "" && _states is [] && !Array.Exists(model.States, state => silo.IsUnwrapped(state.Storage)))
-        {
-            error = "it has read no state from Granary's grain storage. Store its state there, or publish with OnNextAsync";
-        }
-
-        if (error != "")
+        if (FindOutboxError() is { } error)
         {
             throw new InvalidOperationException($"{id} cannot use the outbox, because {error}.");
         }
@@ -125,6 +128,28 @@ internal sealed partial class UnitOfWork
         "{Grain} has staged {Count} items that were never published, the first for {Stream}. After GranaryOutbox.Add, write a state " +
         "in Granary's grain storage, or call Clear.")]
     private static partial void LogUnwritten(ILogger logger, GrainId grain, int count, StreamId stream);
+
+    private IStorage? StorageOf(TrackedState state) => model!.StatesIn(Grain!).FirstOrDefault(state.IsObjectOf);
+
+    private string? FindOutboxError()
+    {
+        if (model!.OutboxError != "")
+        {
+            return model.OutboxError;
+        }
+
+        if (!_hasJoined)
+        {
+            return "its constructor takes neither a state nor the outbox. Add a parameter of the type GranaryOutbox";
+        }
+
+        if (_states is [] && !Array.Exists(model.States, state => silo.Models.StorageKindOf(state.Storage) == StorageKind.Granary))
+        {
+            return "it has read no state from Granary's grain storage. Store its state there, or publish with OnNextAsync";
+        }
+
+        return Array.Exists(_states, state => state.IsWrapped && StorageOf(state) is null) ? CopyError : null;
+    }
 
     private void WarnOfUnwritten(IEnumerable<StagedItem> dropped)
     {

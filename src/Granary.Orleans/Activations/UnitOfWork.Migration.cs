@@ -17,16 +17,17 @@ internal sealed partial class UnitOfWork : ILifecycleObserver, IGrainMigrationPa
 {
     private const string HandoverKey = "granary.unit";
 
-    // Whether Orleans is reading the states that it would migrate.
-    private bool _isSettingUp;
-    private Handover? _handover;
+    // Until Orleans has read the grain's states.
+    private bool _isSettingUp = true;
+    private bool _hasJoined;
 
-    /// <summary>Whether it has joined its activation before the grain's constructor, which the outbox needs.</summary>
-    public bool HasJoined { get; private set; }
+    // The states from the previous activation, by their keys. Each read until the first call returns them.
+    private Dictionary<string, UnsavedState>? _unsaved;
 
+    /// <summary>Joins the activation before the grain's constructor.</summary>
     public void Join()
     {
-        HasJoined = _isSettingUp = true;
+        _hasJoined = true;
         activation!.ObservableLifecycle.AddMigrationParticipant(this);
         activation.ObservableLifecycle.Subscribe(nameof(UnitOfWork), GrainLifecycleStage.SetupState + 1, this);
     }
@@ -41,7 +42,7 @@ internal sealed partial class UnitOfWork : ILifecycleObserver, IGrainMigrationPa
 
         foreach (var wrapped in model.WrappedStates)
         {
-            if (!Array.Exists(_states, state => state.Storage.Name == wrapped.Storage && state.Name == wrapped.Name))
+            if (!Array.Exists(_states, state => state.Declared == wrapped))
             {
                 throw new OrleansConfigurationException(
                     $"The storage '{wrapped.Storage}' has not read the state '{wrapped.Name}' of {id} from Granary's provider, which an " +
@@ -49,10 +50,9 @@ internal sealed partial class UnitOfWork : ILifecycleObserver, IGrainMigrationPa
             }
         }
 
-        if (_handover is not null)
+        if (Items?.All is [_, ..] && _unsaved?.Keys.Except(_states.Select(static state => state.Key)).FirstOrDefault() is { } unread)
         {
-            Continue(_handover);
-            _handover = null;
+            Abandon(new InvalidOperationException($"{id} has migrated with unsaved changes of {unread}, and has not read that state."));
         }
 
         return Task.CompletedTask;
@@ -73,9 +73,8 @@ internal sealed partial class UnitOfWork : ILifecycleObserver, IGrainMigrationPa
             }
         }
 
-        // A wrapper may give Granary a copy of a state, without the changes to which the items belong.
         StagedItem[] items = [.. Items?.All ?? []];
-        var hasAllChanges = items is [] || Array.TrueForAll(_states, state => state.Migrates && silo.IsUnwrapped(state.Storage.Name));
+        var hasAllChanges = items is [] || Array.TrueForAll(_states, static state => state is { Migrates: true, IsLost: false });
         if (!_isAbandoned && hasAllChanges && !_calls.Exists(static call => call.IsHalfway))
         {
             var unsaved = states.Where(static state => !state.IsLost).Select(static state => state.ToUnsaved());
@@ -86,33 +85,41 @@ internal sealed partial class UnitOfWork : ILifecycleObserver, IGrainMigrationPa
     public void OnRehydrate(IRehydrationContext rehydrationContext)
     {
         // The previous activation was abandoned, or ran on a release that cannot say. What the grain itself has added is as doubtful.
-        if (!rehydrationContext.TryGetValue(HandoverKey, out _handover))
+        if (!rehydrationContext.TryGetValue<Handover>(HandoverKey, out var handover))
         {
             ((IDisposable)rehydrationContext).Dispose();
-        }
-    }
-
-    // The changes of a state are outdated if another writer has replaced it, or if a write with an unknown outcome has succeeded.
-    private void Continue(Handover handover)
-    {
-        var current = _states.Join(
-            handover.States,
-            static state => (state.Key, state.ETag),
-            static unsaved => (unsaved.Key, unsaved.ETag),
-            static (state, unsaved) => (State: state, unsaved.Value)).ToList();
-        if (handover.Items.Length > 0 && current.Count < Math.Max(_states.Length, handover.States.Length))
-        {
-            WarnOfUnwritten(handover.Items);
             return;
         }
 
-        current.ForEach(static one => one.State.Restore(one.Value));
+        var services = activation!.ActivationServices;
+        Array.ForEach(handover.Items, item => item.Queues = services.GetRequiredKeyedService<QueueServices>(item.Provider));
+        _unsaved = handover.States.ToDictionary(static state => state.Key);
         foreach (var item in handover.Items)
         {
-            item.Queues = activation!.ActivationServices.GetRequiredKeyedService<QueueServices>(item.Provider);
             Items ??= new StagedItems();
             Items.TryAdd(item);
         }
+    }
+
+    // The unsaved changes are outdated if another writer has replaced the state, or if a write with an unknown outcome has succeeded.
+    private async Task Resume(TrackedState state, UnsavedState unsaved)
+    {
+        await Accept(state);
+        if (state.ETag == unsaved.ETag)
+        {
+            state.Restore(unsaved.Value);
+            return;
+        }
+
+        // The items may belong to the changes of another state, which the grain may have already.
+        if (Items?.All is [_, ..] && _unsaved!.Count > 1)
+        {
+            Abandon(new InvalidOperationException($"The state of {state.Key} was changed while its grain migrated."));
+        }
+
+        _unsaved?.Remove(state.Key);
+        WarnOfUnwritten(Items?.All ?? []);
+        Items?.Remove(static _ => true, failure: "The state was changed while its grain migrated.");
     }
 }
 

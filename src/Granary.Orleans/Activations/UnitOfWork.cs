@@ -21,15 +21,15 @@ namespace Granary.Orleans.Activations;
 /// <item>A write takes the state's value, its indexed values and the staged items in one turn, and sends them as one txn.</item>
 /// <item>The txn requires the ETag. An item belongs to the first state that tries to store it, so a second attempt cannot repeat it.</item>
 /// <item>From staging an item until its write, a call is <i>halfway</i>, and no other call can write. The same holds for a handler.</item>
-/// <item>If such a call fails, no one can tell how much of its change is in memory. The unit is then <i>abandoned</i>: it stores nothing
-/// more, hands nothing over, and its activation ends.</item>
+/// <item>If a call fails before its items are stored, no one can tell how much of its change is in memory. The unit is then
+/// <i>abandoned</i>: it stores nothing more, hands nothing over, and its activation ends.</item>
 /// <item>A migrated activation reads its states again. It continues with the unsaved changes and the items only if it gets both.</item>
 /// </list>
 /// A deactivation alone discards nothing: Orleans turns it into a migration if a call is waiting when the silo stops.
 /// </remarks>
 /// <param name="silo">What the units of a silo share.</param>
 /// <param name="id">The grain whose states it stores.</param>
-/// <param name="activation">Null for a caller outside that grain, which has no items and keeps no state.</param>
+/// <param name="activation">Null for a caller that uses the provider directly, and has no items.</param>
 /// <param name="model">The class of the activation.</param>
 internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainContext? activation = null, GrainModel? model = null)
 {
@@ -59,7 +59,16 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
     /// <exception cref="InvalidOperationException">The read has undone a change whose items are staged.</exception>
     public Task OnRead<T>(GranaryGrainStorage storage, string name, IGrainState<T> memory)
     {
-        var state = Track(storage, name, memory);
+        if (Track(storage, name, memory) is not { } state)
+        {
+            return silo.Outside(id, memory: null, typeof(T)).OnRead(storage, name, memory);
+        }
+
+        if (_unsaved?.GetValueOrDefault(state.Key) is { } unsaved)
+        {
+            return Resume(state, unsaved);
+        }
+
         if (Txn is not null)
         {
             throw Abandon(new InvalidOperationException(
@@ -67,8 +76,8 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         }
 
         // Which of several states the items belong to is known only at the write.
-        Items?.MarkUndone(state.Key);
-        if (_states is [var only] && only == state)
+        Items?.OnRead(state.Key);
+        if (_states.Length == 1)
         {
             RequireNotUndone(state);
         }
@@ -83,14 +92,20 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
     /// <param name="isClear">Whether the state is deleted.</param>
     /// <param name="part">A write of the caller's own, which joins the txn.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
-    public async Task<bool> Store<T>(
+    public Task<bool> Store<T>(
         GranaryGrainStorage storage, string name, IGrainState<T> memory, bool isClear, StoreWrite? part,
-        CancellationToken cancellationToken)
+        CancellationToken cancellationToken) => Track(storage, name, memory) is { } state
+        ? Store(state, isClear, part, cancellationToken)
+        : silo.Outside(id, memory, typeof(T)).Store(storage, name, memory, isClear, part, cancellationToken);
+
+    /// <inheritdoc cref="Store{T}" path="/summary"/>
+    public async Task<bool> Store(TrackedState state, bool isClear, StoreWrite? part, CancellationToken cancellationToken)
     {
-        var state = Track(storage, name, memory);
         try
         {
-            RequireWritable(state, isClear);
+            RequireNotAbandoned();
+            RequireNoOtherCallHalfway();
+            RequireNotUndone(state);
             if (Txn is { Acknowledgement: null })
             {
                 Txn.Defer(state, isClear);
@@ -134,6 +149,11 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         var etag = state.ETag;
         var items = Items?.Claim(key) ?? [];
         CurrentCall?.IsHalfway = false;
+        if (state.IsLost || (!isClear && HasExpired(state)))
+        {
+            throw new InconsistentStateException($"The state of {key} has expired.", storedEtag: null, etag);
+        }
+
         var content = isClear ? null : state.Content;
         var expiresAt = state.Rules.ExpiryOf(content);
         var indexed = state.Rules.ValuesOf(content, id);
@@ -177,21 +197,11 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         state.Exists = !isClear;
         state.Indexed = (state.ETag, indexed);
         Items?.Remove(items.ToHashSet().Contains, failure: null);
+        _unsaved?.Remove(key);
         Txn?.IsStored = true;
         SetExpiry(state, expiresAt);
 
         static bool MayHaveHappened(Exception error) => error is GranaryException { MayHaveHappened: true } or OperationCanceledException;
-    }
-
-    private void RequireWritable(TrackedState state, bool isClear)
-    {
-        RequireNotAbandoned();
-        RequireNoOtherCallHalfway();
-        RequireNotUndone(state);
-        if (state.IsLost || (!isClear && HasExpired(state)))
-        {
-            throw new InconsistentStateException($"The state of {state.Key} has expired.", storedEtag: null, state.ETag);
-        }
     }
 
     private void RequireNotUndone(TrackedState state)
@@ -219,7 +229,6 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
     {
         // Those calls hold the old object, or have changed it. Their next write would store the rest of their change by itself.
         state.IsLost |= HasExpired(state) && (HasOtherCalls || state.Kind == StateKind.Journal);
-        Items?.Remove(item => item.StateKey == state.Key, failure: "The state was read again.");
         while (state.StoredExpiry <= silo.Clock.GetUtcNow())
         {
             try
@@ -245,7 +254,7 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         foreach (var state in Array.FindAll(_states, state => state.Kind == StateKind.Plain && HasExpired(state)))
         {
             await state.ReadAgain();
-            Items?.MarkUndone(state.Key);
+            Items?.OnRead(state.Key);
             Items?.Remove(_ => _states.Length == 1, failure: "The state has expired.");
             await Accept(state);
         }
@@ -261,16 +270,11 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         }
 
         state.ExpiresAt = time;
-        if (!_states.Contains(state))
-        {
-            _states = [.. _states, state];
-        }
-
         activation.ActivationServices.GetRequiredService<ExpiryTimer>().Set(this, _states.Min(static one => one.ExpiresAt));
     }
 
-    // A grain can use the provider directly, with any number of names. Such a state is kept only while it has a time.
-    private TrackedState<T> Track<T>(GranaryGrainStorage storage, string name, IGrainState<T> memory)
+    // Returns null for what a grain stores by calling the provider itself, to which no item belongs.
+    private TrackedState<T>? Track<T>(GranaryGrainStorage storage, string name, IGrainState<T> memory)
     {
         foreach (var known in _states)
         {
@@ -281,24 +285,25 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
             }
         }
 
-        var declared = model?.States.FirstOrDefault(one => one.Storage == storage.Name && one.Name == name);
-        var kind = declared?.Kind ?? StateKind.Plain;
+        var declared = activation is null ? null : silo.Models.StateOf(id, storage.Name, name);
+        if (declared is null && !_isSettingUp)
+        {
+            return null;
+        }
+
         var state = new TrackedState<T>(storage, name, id, silo.RulesOf(typeof(T)))
         {
             Memory = memory,
-            Kind = kind,
-            Migrates = _isSettingUp && kind == StateKind.Plain,
+            Declared = declared,
+            Migrates = _isSettingUp && declared is null or { Kind: StateKind.Plain },
+            IsWrapped = activation is not null && silo.Models.StorageKindOf(declared?.Storage ?? storage.Name) != StorageKind.Granary,
         };
-        if (_isSettingUp || declared is not null || activation is null)
-        {
-            _states = [.. _states, state];
-        }
-
-        if (activation is not null && !silo.IsUnwrapped(storage.Name))
+        if (state.IsWrapped)
         {
             silo.Remember(memory, this);
         }
 
+        _states = [.. _states, state];
         return state;
     }
 }

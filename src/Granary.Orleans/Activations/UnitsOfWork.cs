@@ -26,6 +26,8 @@ internal sealed class UnitsOfWork(
     // For callers outside a grain's turn. A unit of their own saves each further write a read, as that of a grain does.
     private readonly ConditionalWeakTable<object, UnitOfWork> _ofStateObject = [];
 
+    public GrainModels Models => models;
+
     public ILogger Logger => logger;
 
     public TimeProvider Clock { get; } = DueReaders.ClockOf(services);
@@ -53,25 +55,36 @@ internal sealed class UnitsOfWork(
     public bool TryGetConfigurator(
         GrainType grainType, GrainProperties properties, [NotNullWhen(true)] out IConfigureGrainContext? configurator)
     {
+        // Orleans configures only a stand-in for the activations of a stateless worker. Those never migrate, and get a unit later.
+        var placement = properties.Properties.GetValueOrDefault(WellKnownGrainTypeProperties.PlacementStrategy);
         configurator = this;
-        return models.Of(grainType)?.NeedsUnitOfWork is true;
+        return placement != "StatelessWorkerPlacement" && models.Of(grainType)?.NeedsUnitOfWork is true;
     }
 
-    public void Configure(IGrainContext context) => Attach(context).Join();
+    public void Configure(IGrainContext context) => Of(context).Join();
 
-    public void Report(IGrainContext grain, Exception failure) => grain.GetComponent<UnitOfWork>()?.OnFailed(failure, isDelivery: true);
+    public void Report(IGrainContext grain, Exception failure) => grain.GetComponent<UnitOfWork>()?.OnFailed(failure);
 
     /// <summary>Returns the unit for a call of the grain storage.</summary>
     /// <param name="grain">The grain whose state it is.</param>
     /// <param name="memory">The state object of a write; null for a read.</param>
     /// <param name="stored">The type of the state.</param>
-    public UnitOfWork Of(GrainId grain, object? memory, Type stored)
+    public UnitOfWork Of(GrainId grain, object? memory, Type stored) =>
+        Current is var caller && caller.GrainId == grain && caller is not ISystemTarget ? Of(caller) : Outside(grain, memory, stored);
+
+    public UnitOfWork Of(IGrainContext activation)
     {
-        if (Current is var caller && caller.GrainId == grain && caller is not ISystemTarget)
+        if (activation.GetComponent<UnitOfWork>() is not { } unit)
         {
-            return caller.GetComponent<UnitOfWork>() ?? Attach(caller);
+            activation.SetComponent(unit = new UnitOfWork(this, activation.GrainId, activation, models.Of(activation.GrainId.Type)));
         }
 
+        return unit;
+    }
+
+    /// <summary>Returns a unit that belongs to no activation.</summary>
+    public UnitOfWork Outside(GrainId grain, object? memory, Type stored)
+    {
         if (memory is not null && _ofStateObject.TryGetValue(memory, out var known) && known.Id == grain)
         {
             return known.Model is null ? known : Bypass(known);
@@ -92,9 +105,6 @@ internal sealed class UnitsOfWork(
 
     public IGrainStorage RegisteredStorage(string name) => services.GetRequiredKeyedService<IGrainStorage>(name);
 
-    /// <summary>Whether no class of the application is between the grain and Granary's provider.</summary>
-    public bool IsUnwrapped(string storage) => models.StorageKindOf(storage) == StorageKind.Granary;
-
     // A wrapper of the provider has left the grain's scheduler, on which alone the grain's unit can run.
     private UnitOfWork Bypass(UnitOfWork ofGrain)
     {
@@ -110,11 +120,4 @@ internal sealed class UnitsOfWork(
 
     private StateRules FindRules(Type stored) =>
         new([.. models.Indexes.Where(index => index.MayCover(stored))], [.. expiries.Where(expiry => expiry.Index.MayCover(stored))]);
-
-    private UnitOfWork Attach(IGrainContext context)
-    {
-        var unit = new UnitOfWork(this, context.GrainId, context, models.Of(context.GrainId.Type));
-        context.SetComponent(unit);
-        return unit;
-    }
 }

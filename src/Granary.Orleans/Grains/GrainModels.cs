@@ -20,7 +20,7 @@ internal sealed class GrainModels(
     IServiceProvider services) : IConfigurationValidator
 {
     private readonly ConcurrentDictionary<GrainType, GrainModel?> _ofType = new();
-    private readonly ConcurrentDictionary<string, StorageKind> _storages = new();
+    private readonly ConcurrentDictionary<string, (StorageKind Kind, string Name)> _storages = new();
 
     /// <summary>A generic class is here without its arguments.</summary>
     public IReadOnlyList<GrainModel> All => field ??= [.. options.Value.Classes.Select(Of)];
@@ -71,38 +71,34 @@ internal sealed class GrainModels(
         return [model.States[0] with { Storage = storage, Type = state }];
     }
 
-    /// <summary>Returns null if the grain's class does not declare that state.</summary>
+    /// <summary>Returns null if the grain's class does not declare what is stored under those names.</summary>
     public DeclaredState? StateOf(GrainId grain, string storage, string name) =>
-        Array.Find(StatesOf(grain), state => state.Storage == storage && state.Name == name);
+        Array.Find(StatesOf(grain), state => state.Name == name && StoredNameOf(state.Storage) == storage);
 
     public bool IsInGranary(string storage) => StorageKindOf(storage) >= StorageKind.Wrapped;
 
-    /// <summary>Looks at the provider that Orleans uses, which the application may have replaced or wrapped.</summary>
-    public StorageKind StorageKindOf(string name) => _storages.GetOrAdd(name, static (name, self) => self.Inspect(name), this);
+    public StorageKind StorageKindOf(string storage) => ProviderOf(storage).Kind;
 
-    private static StorageKind KindOf(IGrainStorage? provider, string name, HashSet<object> seen)
+    /// <summary>Returns the name in the keys of a storage. A wrapper may be registered with another than Granary's provider.</summary>
+    public string StoredNameOf(string storage) => ProviderOf(storage).Name;
+
+    // Returns the names of Granary's providers that a provider is, or has in its fields.
+    private static IEnumerable<string> OwnNamesIn(IGrainStorage provider, HashSet<object> seen)
     {
-        if (provider is null)
-        {
-            return StorageKind.Missing;
-        }
-
         if (provider is IGranaryStorage own)
         {
-            return own.Serves(name) ? StorageKind.Granary : StorageKind.Other;
+            return own.ServedName is { } name ? [name] : [];
         }
 
-        const BindingFlags Fields = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+        List<string> names = [];
         for (var type = provider.GetType(); type is not null; type = type.BaseType)
         {
-            var inner = type.GetFields(Fields).Select(field => field.GetValue(provider)).OfType<IGrainStorage>().Where(seen.Add);
-            if (inner.Any(one => KindOf(one, name, seen) >= StorageKind.Wrapped))
-            {
-                return StorageKind.Wrapped;
-            }
+            var fields = type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic);
+            var inner = fields.Select(field => field.GetValue(provider)).OfType<IGrainStorage>().Where(seen.Add);
+            names.AddRange(inner.SelectMany(one => OwnNamesIn(one, seen)));
         }
 
-        return StorageKind.Other;
+        return names.Distinct();
     }
 
     private GrainModel Of(Type grainClass) =>
@@ -111,16 +107,24 @@ internal sealed class GrainModels(
     private GrainModel? Describe(GrainType type) =>
         classes.TryGetGrainClass(type, out var grainClass) ? new GrainModel(grainClass, type, this) : null;
 
-    private StorageKind Inspect(string name)
+    private (StorageKind Kind, string Name) ProviderOf(string storage) =>
+        _storages.GetOrAdd(storage, static (storage, self) => self.Inspect(storage), this);
+
+    // The application may have replaced or wrapped a provider. A state that names no storage gets the registration without a key.
+    private (StorageKind Kind, string Name) Inspect(string storage)
     {
-        var named = KindOf(services.GetKeyedService<IGrainStorage>(name), name, seen: []);
-        if (name != ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME || services.GetService<IGrainStorage>() is not { } unnamed)
+        var unnamed = storage == ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME ? services.GetService<IGrainStorage>() : null;
+        if ((unnamed ?? services.GetKeyedService<IGrainStorage>(storage)) is not { } provider)
         {
-            return named;
+            return (StorageKind.Missing, storage);
         }
 
-        // A state that names no storage gets the registration without a key.
-        return (StorageKind)Math.Clamp((int)named, (int)StorageKind.Other, (int)KindOf(unnamed, name, seen: []));
+        if (OwnNamesIn(provider, seen: []).ToList() is not [var name])
+        {
+            return (StorageKind.Other, storage);
+        }
+
+        return (provider is IGranaryStorage ? StorageKind.Granary : StorageKind.Wrapped, name);
     }
 }
 
@@ -130,7 +134,7 @@ internal enum StorageKind
     Missing,
     Other,
 
-    /// <summary>A class that has Granary's provider in a field. Only an activation's reads show whether it uses that.</summary>
+    /// <summary>A class that has one of Granary's providers in a field. Only an activation's reads show whether it uses that.</summary>
     Wrapped,
     Granary,
 }

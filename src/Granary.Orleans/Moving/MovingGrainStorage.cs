@@ -37,7 +37,7 @@ internal sealed class MovingGrainStorage(
     // For a grain's state object, the tombstone key of the state that it has found missing.
     private readonly ConditionalWeakTable<object, string> _misses = [];
 
-    public bool Serves(string storage) => storages.Own.Serves(storage);
+    public string? ServedName => storages.Own.ServedName;
 
     // Orleans finds a provider's start-up code through the provider's name, which this instance has taken over.
     public void Participate(ISiloLifecycle lifecycle) => (storages.Old as ILifecycleParticipant<ISiloLifecycle>)?.Participate(lifecycle);

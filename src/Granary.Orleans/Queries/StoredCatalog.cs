@@ -36,8 +36,9 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
         }
 
         var states = services.GetRequiredService<StoredStates>();
-        var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), state.Storage, keyPrefix);
-        return (source, KeyRange.Prefix(states.FolderOf(state.Storage, state.Name, type) + keyPrefix));
+        var storage = models.StoredNameOf(state.Storage);
+        var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), storage, keyPrefix);
+        return (source, KeyRange.Prefix(states.FolderOf(storage, state.Name, type) + keyPrefix));
     }
 
     public IStateSource<TState> Find<TState>(StateIndex index, IndexRange range) => new IndexedStates<TState>(Sources, index, range);

@@ -33,7 +33,7 @@ internal sealed class GranaryGrainStorage(
     /// <summary>Returns the prefix of all grain state of a service.</summary>
     public static string PrefixOf(string serviceId) => $"orleans/{Uri.EscapeDataString(serviceId)}/storage/";
 
-    public bool Serves(string storage) => storage == name && units is not null;
+    public string? ServedName => units is null ? null : name;
 
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ReadStateAsync(stateName, grainId, grainState, CancellationToken.None);
@@ -224,9 +224,9 @@ internal sealed class GranaryGrainStorage(
 /// <summary>A provider of Granary's own.</summary>
 internal interface IGranaryStorage : IGrainStorage
 {
-    /// <summary>Whether it keeps the states of a storage of that name in the silo's store, each through its unit of work.</summary>
-    bool Serves(string storage);
+    /// <summary>The name under which it keeps states in the silo's store. Null if it writes them without their units of work.</summary>
+    string? ServedName { get; }
 }
 
-/// <inheritdoc cref="UnitsOfWork.Of"/>
+/// <inheritdoc cref="UnitsOfWork.Of(GrainId, object, Type)"/>
 internal delegate UnitOfWork UnitSource(GrainId grain, object? memory, Type stored);

@@ -108,7 +108,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
         }
         catch (Exception exception) when (!_ending.IsCancellationRequested)
         {
-            _grain.GetComponent<UnitOfWork>()?.OnFailed(exception, isDelivery: true);
+            _grain.GetComponent<UnitOfWork>()?.OnFailed(exception);
             Log.Refused(_logger, exception, _pause);
             _timer.Change(_pause, _quiet);
             _pause = Delays.Next(_pause);

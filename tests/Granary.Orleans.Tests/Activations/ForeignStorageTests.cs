@@ -41,6 +41,29 @@ public sealed class ForeignStorageTests(BothServers servers) : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_wrapper_of_a_storage_with_another_name_has_all_guarantees()
+    {
+        await _cluster.AddAccountSilo(Wrap);
+        var second = await _cluster.AddAccountSilo(Wrap);
+        await _cluster.Call(static _ => Task.CompletedTask);
+        await _cluster.Handle(static _ => Task.CompletedTask);
+
+        await _cluster.Call(async grain =>
+        {
+            grain.Sell(1);
+            grain.MigrateTo(second);
+        });
+
+        await _cluster.AssertSold([1]);
+        Assert.Empty(await _cluster.ListLetters());
+        Assert.Equal(1, await _cluster.States().Find<Draft>("total", 1).CountAsync(TestContext.Current.CancellationToken));
+
+        static void Wrap(ISiloBuilder silo) => silo.AddGranaryGrainStorage("inner")
+            .AddGranaryIndex<Draft>("total", static draft => draft.Total)
+            .Services.AddGrainStorage("Default", static (all, _) => new Wrapper(all.GetRequiredKeyedService<IGrainStorage>("inner")));
+    }
+
+    [Fact]
     public async Task A_wrapper_that_keeps_a_state_elsewhere_fails_its_activation()
     {
         await Start(static inner => new Wrapper(inner) { Bypasses = true });
@@ -96,7 +119,7 @@ public sealed class ForeignStorageTests(BothServers servers) : IAsyncDisposable
         }
 
         public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
-            Pass(grainState, state => inner!.ClearStateAsync(stateName, grainId, state));
+            throw new NotSupportedException("No grain has asked for a clear.");
 
         private async Task Pass<T>(IGrainState<T> own, Func<IGrainState<T>, Task> call)
         {

@@ -1,6 +1,8 @@
 using Granary.Orleans.Tests.OneTxn;
 using Granary.Orleans.Tests.Queues;
 using Granary.Streams;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Storage;
 using Orleans.Streams;
 
 namespace Granary.Orleans.Tests.Activations;
@@ -94,6 +96,33 @@ public sealed class HiddenFailureTests(BothServers servers) : IAsyncLifetime
         {
             grain.Draft.State.Total = 100;
             grain.Outbox.Add(_cluster.Stream<byte[]>("large", space: "unread"), new byte[300 << 10]);
+        }));
+
+        await _cluster.AssertSold([]);
+    }
+
+    [Fact]
+    public async Task A_call_whose_write_is_canceled_is_not_stored_later()
+    {
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => _cluster.Call(static grain =>
+        {
+            grain.Sell(100);
+            return grain.Draft.WriteStateAsync(new CancellationToken(canceled: true));
+        }));
+
+        await _cluster.AssertSold([]);
+    }
+
+    [Fact]
+    public async Task What_a_grain_stores_through_the_provider_itself_takes_no_items()
+    {
+        await Assert.ThrowsAsync<FormatException>(() => _cluster.Call(async grain =>
+        {
+            var (storage, record) = (_cluster.Services.GetRequiredService<IGrainStorage>(), new GrainState<int>());
+            grain.Sell(100);
+            await storage.ReadStateAsync("audit", grain.GetGrainId(), record);
+            await storage.WriteStateAsync("audit", grain.GetGrainId(), record);
+            throw new FormatException();
         }));
 
         await _cluster.AssertSold([]);

@@ -1,6 +1,10 @@
 using Granary.Orleans.Tests.OneTxn;
 using Granary.Orleans.Tests.Queues;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans.Concurrency;
+using Orleans.Runtime.Placement;
+using Orleans.Streams;
 
 namespace Granary.Orleans.Tests.Activations;
 
@@ -8,6 +12,13 @@ namespace Granary.Orleans.Tests.Activations;
 public sealed class MigrationTests(BothServers servers) : IAsyncLifetime
 {
     private readonly QueueCluster _cluster = new(servers.Of(Product.Granary).Address);
+
+    internal interface ITaggedGrain : IGrainWithStringKey
+    {
+        Task Tag(int tag, SiloAddress? migrateTo);
+
+        Task<int[]> Save();
+    }
 
     private IHost First => _cluster.Hosts[0];
 
@@ -127,10 +138,73 @@ public sealed class MigrationTests(BothServers servers) : IAsyncLifetime
         {
             await _cluster.Edit("a", new Account { Age = 2 });
             grain.Visits.State = 5;
-            RequestContext.Set(global::Orleans.Runtime.Placement.IPlacementDirector.PlacementHintKey, Second.Address());
+            RequestContext.Set(IPlacementDirector.PlacementHintKey, Second.Address());
             grain.MigrateOnIdle();
         });
 
         await _cluster.In("a", static async grain => Assert.Equal((2, 5), (grain.State.State.Age, grain.Visits.State)));
     }
+
+    [Fact]
+    public async Task Each_read_of_a_migrated_activation_returns_its_unsaved_state()
+    {
+        var grain = _cluster.Services.GetRequiredService<IGrainFactory>().GetGrain<ITaggedGrain>("a", typeof(RereadingGrain).FullName);
+        RequestContext.Set(IPlacementDirector.PlacementHintKey, First.Address());
+
+        await grain.Tag(1, migrateTo: Second.Address());
+        await grain.Tag(2, migrateTo: null);
+
+        var stored = await grain.Save();
+        Assert.Equal([1, 2], stored);
+        await _cluster.AwaitItem("r", 2);
+        Assert.Equal([1, 2], _cluster.ReceivedBy("r"));
+    }
+
+    [Fact]
+    public async Task A_stateless_worker_has_its_state_and_is_refused_an_outbox()
+    {
+        var worker = _cluster.Services.GetRequiredService<IGrainFactory>().GetGrain<ITaggedGrain>("a", typeof(WorkerGrain).FullName);
+
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => worker.Tag(1, migrateTo: null));
+
+        Assert.Contains("[StatelessWorker]", refusal.Message, StringComparison.Ordinal);
+        Assert.Empty(await worker.Save());
+    }
+
+    /// <summary>It keeps a reference into its state, and reads that again at its activation.</summary>
+    internal abstract class TaggedGrain(GranaryOutbox outbox) : Grain<List<int>>, ITaggedGrain
+    {
+        private List<int> _tags = [];
+
+        public override Task OnActivateAsync(CancellationToken cancellationToken) => ReadStateAsync();
+
+        public async Task Tag(int tag, SiloAddress? migrateTo)
+        {
+            outbox.Add(this.GetStreamProvider(GranaryQueueStreams.ProviderName).GetStream<int>(QueueCluster.Implicit, "r"), tag);
+            _tags.Add(tag);
+            if (migrateTo is not null)
+            {
+                RequestContext.Set(IPlacementDirector.PlacementHintKey, migrateTo);
+                MigrateOnIdle();
+            }
+        }
+
+        public async Task<int[]> Save()
+        {
+            await WriteStateAsync();
+            await ReadStateAsync();
+            return [.. State];
+        }
+
+        protected override async Task ReadStateAsync()
+        {
+            await base.ReadStateAsync();
+            _tags = State;
+        }
+    }
+
+    internal sealed class RereadingGrain(GranaryOutbox outbox) : TaggedGrain(outbox);
+
+    [StatelessWorker]
+    internal sealed class WorkerGrain(GranaryOutbox outbox) : TaggedGrain(outbox);
 }

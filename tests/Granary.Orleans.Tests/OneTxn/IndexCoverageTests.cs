@@ -1,11 +1,9 @@
 using Granary.Orleans.Tests.Queues;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.EventSourcing;
 using Orleans.Hosting;
 using Orleans.Providers;
 using Orleans.Runtime;
-using Orleans.Storage;
 using Orleans.Transactions.Abstractions;
 
 namespace Granary.Orleans.Tests.OneTxn;
@@ -43,8 +41,8 @@ public sealed class IndexCoverageTests(BothServers servers) : IAsyncDisposable
         await AssertRefused("transactional", silo => silo.AddGranaryIndex<Card>("number", card => card.Number));
         await AssertRefused("not store that state whole", silo => silo.AddLogStorageBasedLogConsistencyProvider("whole")
             .AddGranaryIndex<Party>("number", party => party.Number));
-        await AssertRefused("storage 'elsewhere'", silo => silo.AddGranaryIndex<Ticket>("number", ticket => ticket.Number).Services
-            .AddKeyedSingleton("elsewhere", (services, _) => services.GetRequiredKeyedService<IGrainStorage>("Default")));
+        await AssertRefused("storage 'elsewhere'", silo => silo.AddGranaryIndex<Ticket>("number", ticket => ticket.Number)
+            .AddMemoryGrainStorage("elsewhere"));
     }
 
     private async Task AssertRefused(string words, Action<ISiloBuilder> configure)

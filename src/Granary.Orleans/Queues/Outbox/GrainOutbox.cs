@@ -19,12 +19,12 @@ internal sealed class GrainOutbox(UnitsOfWork silo, IServiceProvider services) :
     private protected override void Stage<T>(IAsyncStream<T> stream, T? item, DueTime? schedule)
         where T : default
     {
-        if (Unit is not { HasJoined: true, Grain: not null } unit || silo.Current != _grain)
+        if (_grain?.GrainInstance is null || silo.Current != _grain)
         {
             throw new InvalidOperationException("Only a grain can stage items, in its own turn, and in the outbox of its constructor.");
         }
 
-        unit.Stage(() => NewItem(stream, item, schedule));
+        silo.Of(_grain).Stage(() => NewItem(stream, item, schedule));
     }
 
     private protected override void Discard() => Unit?.Discard();

@@ -10,9 +10,9 @@ namespace Granary.Orleans;
 /// </summary>
 /// <remarks>
 /// <para>
-/// A call that throws before it has tried to write its items ends the activation, so that neither they nor its changes are stored later.
-/// After a failed write, the items stay with that state. Writing it again stores them once, and reading it discards them together with the
-/// unsaved changes.
+/// A call that throws before its items are stored ends the activation, so that neither they nor its changes are stored later. If it
+/// catches the failure of a write, the items stay with that state. Writing it again stores them once, and reading it discards them together
+/// with the unsaved changes.
 /// </para>
 /// <para>A unit test passes a <see cref="Testing.TestOutbox"/>.</para>
 /// </remarks>

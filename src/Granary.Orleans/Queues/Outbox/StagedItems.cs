@@ -43,9 +43,10 @@ internal sealed class StagedItems
         return StoreWrite.Combine(await Task.WhenAll(entries.Concat(changes)));
     }
 
-    /// <summary>Records that a state has lost its unsaved changes, to which any item that has no state yet may belong.</summary>
-    public void MarkUndone(string stateKey)
+    /// <summary>A state has lost its unsaved changes. Its items go with them, and any item that has no state yet may be one.</summary>
+    public void OnRead(string stateKey)
     {
+        Remove(item => item.StateKey == stateKey, failure: "The state was read again.");
         _undone.RemoveAll(one => one.StateKey == stateKey);
         _undone.AddRange(_items.Where(static item => item.StateKey is null).Select(item => (stateKey, item)));
     }
