@@ -63,7 +63,7 @@ public sealed class ConfigurationTests
             var count = await silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("serialized").Add(1);
             await silo.StopAsync(Cancellation);
             var states = await store.RangeAsync(KeyRange.Prefix("orleans/default/storage/"), cancellationToken: Cancellation);
-            return (count, states.KeyValues.Single().Value.Span.StartsWith("""{"$id":"1","$type":"""u8));
+            return (count, states.KeyValues.Single().Value.Span.StartsWith("""{"$type":"""u8));
         }
     }
 

@@ -99,9 +99,10 @@ internal sealed partial class StateChecks(
             }
 
             var asRead = (ReadOnlyMemory<byte>)Call(nameof(GranaryGrainStorage.Serialize), state)!;
-            if (IgnoredMembers.First(request.Value, asRead) is { } ignored)
+            var options = services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(storage.Name);
+            if (IgnoredMembers.Objection(options.GrainStorageSerializer, type, request.Value, asRead) is { } ignored)
             {
-                return $"{type.Name} has no member at {ignored}, so the grain would not get its value. Correct the name, or remove it.";
+                return ignored;
             }
 
             foreach (var index in indexes.Where(index => index.MayCover(type)))

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Granary.Client;
-using Granary.Orleans.Storage;
+using Granary.Orleans.Serialization;
 using Orleans.Storage;
 
 namespace Granary.Orleans.Moving;
@@ -46,10 +46,16 @@ internal sealed class PayloadConverter(StoragePair storages, IGrainStorageSerial
     /// <summary>Whether a value in Granary has the state of a payload. One with a member such as the time cannot be compared.</summary>
     public bool MayBeEqual(Type type, Bytes payload, Bytes value)
     {
+        // Granary's serializer finds more in Orleans' text than Orleans' own. A grain that has moved its state itself has used the latter.
+        if (_keepsBytes && (payload == value || Rewrite(payload) == Rewrite(value)))
+        {
+            return true;
+        }
+
         var expected = Of(type).Rewrite(old, storages.Serializer, payload);
-        return expected == value
-            || expected == Of(type).Rewrite(storages.Serializer, storages.Serializer, value)
-            || expected != Of(type).Rewrite(old, storages.Serializer, payload);
+        return expected == value || expected == Rewrite(value) || expected != Of(type).Rewrite(old, storages.Serializer, payload);
+
+        Bytes Rewrite(Bytes text) => Of(type).Rewrite(storages.Serializer, storages.Serializer, text);
     }
 
     private static Typed Of(Type type) =>

@@ -2,12 +2,13 @@ using System.Reflection;
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Grains;
+using Granary.Orleans.Indexes;
 using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
+using Granary.Orleans.Serialization;
 using Granary.Orleans.Storage;
 using Granary.Platform;
 using Microsoft.Extensions.Logging;
-using Newtonsoft.Json.Linq;
 using Orleans;
 using Orleans.Runtime;
 using Orleans.Serialization.Serializers;
@@ -50,8 +51,8 @@ internal sealed partial class StateCopyBack(
     [LoggerMessage(
         1,
         LogLevel.Warning,
-        "The old provider returns the state {Key} differently than it was written. Orleans' default serializer replaces false, 0 and " +
-        "null with a member's initializer, unless OrleansJsonSerializerOptions includes default and null values.{Suffix}")]
+        "The old provider returns the state {Key} differently than it was written. Orleans' default serializer leaves out private " +
+        "fields, and replaces false, 0 and null with a member's initializer.{Suffix}")]
     private static partial void LogDifference(ILogger logger, string key, string suffix);
 
     // A provider needs no type to clear a state.
@@ -79,17 +80,9 @@ internal sealed partial class StateCopyBack(
 
     private async Task<Type> TypeInText(StoredState state, CancellationToken cancellationToken)
     {
-        var text = new GrainState<JToken>();
-        try
-        {
-            await storages.Own.ReadStored(state.Name, state.Grain, text, cancellationToken);
-        }
-        catch (Exception failure) when (failure is not (GranaryException or OperationCanceledException))
-        {
-            throw UnknownType(failure);
-        }
-
-        return Resolve((string?)(text.State as JObject)?["$type"]);
+        var stored = await storages.Own.Read(state.Stored.Key, cancellationToken);
+        var name = stored is null ? null : StateContents.TypeNameIn(stored.Value.Span);
+        return Resolve(Header.Of(start: 0, id: null, name).TypeName);
     }
 
     // The name comes from the store, so Orleans' list of allowed types applies.

@@ -1,6 +1,7 @@
+using Granary.Orleans.Serialization;
+using Granary.Orleans.Serialization.JsonNet;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
-using Newtonsoft.Json;
 using Orleans.Serialization;
 using Orleans.Storage;
 
@@ -10,10 +11,7 @@ namespace Granary.Orleans.Storage;
 internal sealed class DefaultStateSerializer(IServiceCollection registrations, IServiceProvider services)
     : IPostConfigureOptions<GranaryGrainStorageOptions>
 {
-    private JsonStateSerializer Serializer => field ??= new JsonStateSerializer(
-        ActivatorUtilities.CreateInstance<DefaultsIncluded>(services).Create(Options.DefaultName).JsonSerializerSettings,
-        services.GetRequiredService<IOptions<OrleansJsonSerializerOptions>>().Value.JsonSerializerSettings,
-        services);
+    private JsonStateSerializer Serializer => field ??= new JsonStateSerializer(new JsonNetSettings(services), services);
 
     /// <summary>Must precede Orleans' own configurator, which supplies every other default.</summary>
     public static void AddTo(IServiceCollection services)
@@ -33,6 +31,10 @@ internal sealed class DefaultStateSerializer(IServiceCollection registrations, I
         {
             options.GrainStorageSerializer = Serializer;
         }
+        else if (options.FormerSerializer is not null && HasOrleansDefault())
+        {
+            options.FormerSerializer = Serializer;
+        }
     }
 
     private bool HasOrleansDefault() =>
@@ -42,16 +44,4 @@ internal sealed class DefaultStateSerializer(IServiceCollection registrations, I
 
     private ServiceDescriptor? Find<T>() =>
         registrations.LastOrDefault(static service => service.ServiceType == typeof(T) && !service.IsKeyedService);
-
-    // The application's configuration runs after these defaults, so it wins even where it repeats a default of Orleans.
-    private sealed class DefaultsIncluded(
-        IEnumerable<IConfigureOptions<OrleansJsonSerializerOptions>> setups,
-        IEnumerable<IPostConfigureOptions<OrleansJsonSerializerOptions>> completions)
-        : OptionsFactory<OrleansJsonSerializerOptions>(setups, completions)
-    {
-        protected override OrleansJsonSerializerOptions CreateInstance(string name) => new()
-        {
-            JsonSerializerSettings = { DefaultValueHandling = DefaultValueHandling.Include, NullValueHandling = NullValueHandling.Include },
-        };
-    }
 }

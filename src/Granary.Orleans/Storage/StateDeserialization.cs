@@ -1,3 +1,4 @@
+using Granary.Orleans.Serialization;
 using Orleans.Storage;
 
 namespace Granary.Orleans.Storage;
@@ -9,13 +10,18 @@ internal static class StateDeserialization
     {
         // Another JSON serializer might accept the former one's text, and silently skip its members.
         var former = options.FormerSerializer;
-        var isOrleansJson = value.ToMemory().Span.StartsWith("""{"$id":"1","$type":"""u8);
-        if (isOrleansJson && former is JsonGrainStorageSerializer && options.GrainStorageSerializer is not JsonGrainStorageSerializer)
+        if (former is JsonStateSerializer or JsonGrainStorageSerializer && IsOfDefault(value, options.GrainStorageSerializer))
         {
             return ReadWithFallback<T>(value, former, options.GrainStorageSerializer);
         }
 
         return ReadWithFallback<T>(value, options.GrainStorageSerializer, former);
+    }
+
+    private static bool IsOfDefault(BinaryData value, IGrainStorageSerializer chosen)
+    {
+        var text = value.ToMemory().Span;
+        return Header.HasFormat(text) || (text.StartsWith("""{"$id":"1","$type":"""u8) && chosen is not JsonGrainStorageSerializer);
     }
 
     private static T? ReadWithFallback<T>(BinaryData value, IGrainStorageSerializer first, IGrainStorageSerializer? second)

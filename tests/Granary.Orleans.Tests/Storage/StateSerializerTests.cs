@@ -1,12 +1,8 @@
 using System.Collections.Immutable;
 using System.Net;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Options;
 using Newtonsoft.Json;
-using Newtonsoft.Json.Serialization;
 using Orleans;
-using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Serialization;
 using Orleans.Serialization.Configuration;
@@ -20,7 +16,7 @@ namespace Granary.Orleans.Tests.Storage;
 public sealed class StateSerializerTests
 {
     private static readonly IServiceProvider Silo = Build(static _ => { });
-    private static readonly IGrainStorageSerializer Ours = SerializerOf(Silo);
+    private static readonly IGrainStorageSerializer Ours = StateSerializers.Of(Silo);
     private static readonly IGrainStorageSerializer OfOrleans = Silo.GetRequiredService<IGrainStorageSerializer>();
 
     private static Voucher UsedUp => new() { IsValid = false, Uses = 0, Owner = null, Day = default, Spare = { Count = 0 } };
@@ -73,7 +69,7 @@ public sealed class StateSerializerTests
             var refusal = Assert.Throws<InvalidOperationException>(() => Ours.Serialize(state));
             Assert.Contains(nameof(Stranger), refusal.Message, StringComparison.Ordinal);
             Assert.Contains("[GenerateSerializer]", refusal.Message, StringComparison.Ordinal);
-            Assert.Throws<JsonSerializationException>(() => Ours.Deserialize<Plain>(OfOrleans.Serialize(state)));
+            Assert.Throws<InvalidOperationException>(() => Ours.Deserialize<Plain>(OfOrleans.Serialize(state)));
         }
     }
 
@@ -125,32 +121,17 @@ public sealed class StateSerializerTests
         Assert.Equal((null, 1), (earlier.Content, earlier.Count));
 
         var renamed = Ours.Serialize(Holder.Of(new Stock())).ToString().Replace(nameof(Stock), "Gone", StringComparison.Ordinal);
-        Assert.Throws<JsonSerializationException>(() => Ours.Deserialize<Holder>(new BinaryData(renamed)));
-        Assert.Throws<JsonSerializationException>(
+        Assert.Throws<InvalidOperationException>(() => Ours.Deserialize<Holder>(new BinaryData(renamed)));
+        Assert.Throws<InvalidOperationException>(
             () => Ours.Deserialize<Holder>(OfOrleans.Serialize(new Holder { Anything = new Stranger() })));
     }
 
     [Fact]
     public void A_declared_type_that_the_application_forbids_is_not_read()
     {
-        var serializer = SerializerOf(Build(static services => services.AddSingleton<ITypeFilter, NoGuests>()));
+        var serializer = StateSerializers.Of(Build(static services => services.AddSingleton<ITypeFilter, NoGuests>()));
 
-        Assert.Throws<JsonSerializationException>(() => serializer.Deserialize<Guest>(Ours.Serialize(new Guest("a"))));
-    }
-
-    [Fact]
-    public void The_applications_settings_win()
-    {
-        var omitting = WithSettings(static settings => settings.DefaultValueHandling = DefaultValueHandling.Ignore);
-        var indenting = WithSettings(static settings => settings.Formatting = Formatting.Indented);
-        var renaming = WithSettings(static settings => settings.ContractResolver = new CamelCasePropertyNamesContractResolver());
-
-        Assert.DoesNotContain("IsValid", omitting.Serialize(UsedUp).ToString(), StringComparison.Ordinal);
-        Assert.Contains("\"IsValid\": false", indenting.Serialize(UsedUp).ToString(), StringComparison.Ordinal);
-        Assert.Contains("\"isValid\":true", renaming.Serialize(new Voucher()).ToString(), StringComparison.Ordinal);
-
-        static IGrainStorageSerializer WithSettings(Action<JsonSerializerSettings> configure) => SerializerOf(
-            Build(services => services.Configure<OrleansJsonSerializerOptions>(options => configure(options.JsonSerializerSettings))));
+        Assert.Throws<InvalidOperationException>(() => serializer.Deserialize<Guest>(Ours.Serialize(new Guest("a"))));
     }
 
     [Fact]
@@ -164,26 +145,13 @@ public sealed class StateSerializerTests
                 static (options, binary) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(binary)),
         ];
 
-        Assert.All(choices, static choice => Assert.IsType<OrleansGrainStorageSerializer>(SerializerOf(Build(choice))));
+        Assert.All(choices, static choice => Assert.IsType<OrleansGrainStorageSerializer>(StateSerializers.Of(Build(choice))));
     }
 
     private static T RoundTrip<T>(IGrainStorageSerializer serializer, T state) => serializer.Deserialize<T>(serializer.Serialize(state))!;
 
-    private static IGrainStorageSerializer SerializerOf(IServiceProvider silo) =>
-        silo.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get("Default").GrainStorageSerializer;
-
-    // The silo is never started.
-    private static IServiceProvider Build(Action<IServiceCollection> configure)
-    {
-        var builder = Host.CreateEmptyApplicationBuilder(null);
-        builder.UseOrleans(static silo => silo.UseLocalhostClustering().AddGranaryGrainStorageAsDefault());
-
-        // Orleans allows every type of an assembly that has "Orleans" in its name, as this one has.
-        builder.Services.Remove(builder.Services.Single(static service => service.ImplementationType?.Name == "AllowOrleansTypes"));
-        builder.Services.Configure<TypeManifestOptions>(static types => types.AddAllowedType(typeof(Awkward)));
-        configure(builder.Services);
-        return builder.Build().Services;
-    }
+    private static IServiceProvider Build(Action<IServiceCollection> configure) => StateSerializers.BuildSilo(
+        services => configure(services.Configure<TypeManifestOptions>(static types => types.AddAllowedType(typeof(Awkward)))));
 
     [GenerateSerializer]
     internal sealed class Voucher

@@ -1,0 +1,59 @@
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace Granary.Orleans.Serialization;
+
+/// <summary>The markers at the start of a JSON object: <c>$id</c> and <c>$type</c>.</summary>
+/// <remarks>
+/// A type's name may end with annotations, such as <c>, Comparer=OrdinalIgnoreCase</c>. Json.NET allows no further member in a collection,
+/// but takes these for attributes of the assembly's name, and ignores them.
+/// </remarks>
+internal readonly partial record struct Header(int Start, string? Id, string? TypeName, string? Annotations)
+{
+    /// <summary>At the root of a text that has its objects' fields. Without it, the text has their properties.</summary>
+    public const string Format = "Format";
+
+    /// <summary>The comparer of a set or a dictionary.</summary>
+    public const string Comparer = "Comparer";
+
+    /// <summary>The same ID on each copy of a shared collection to which Json.NET cannot read a reference, such as an array.</summary>
+    public const string Shared = "Shared";
+
+    /// <summary>The ID of the collection behind a read-only view.</summary>
+    public const string Wraps = "Wraps";
+
+    /// <summary>On the items of an application's collection, the ID of the object with its fields. On that object, <c>here</c>.</summary>
+    public const string Fields = "Fields";
+
+    public static string Annotation(string name, string value) => $", {name}={value}";
+
+    public static Header Of(int start, string? id, string? annotatedName)
+    {
+        var first = annotatedName?.Contains('=', StringComparison.Ordinal) == true ? FirstAnnotation().Match(annotatedName) : Match.Empty;
+        if (!first.Success)
+        {
+            return new Header(start, id, annotatedName, Annotations: null);
+        }
+
+        return new Header(start, id, annotatedName![..first.Index], annotatedName[first.Index..]);
+    }
+
+    /// <summary>Whether a reader might take a member or a key at the start of an object for a marker.</summary>
+    public static bool IsMarker(string name) => name is "$id" or "$ref" or "$type" or "$values";
+
+    /// <summary>Whether a text starts with the annotation <see cref="Format"/>.</summary>
+    public static bool HasFormat(ReadOnlySpan<byte> text) =>
+        FormatAtStart().IsMatch(Encoding.UTF8.GetString(text[..Math.Min(text.Length, 2048)]));
+
+    public string? Find(string annotation)
+    {
+        var start = Annotations?.IndexOf($" {annotation}=", StringComparison.Ordinal) ?? -1;
+        return start < 0 ? null : Annotations![(start + annotation.Length + 2)..].Split(',')[0];
+    }
+
+    [GeneratedRegex($$"""^\s*\{\s*("\$id":\s*"1",\s*)?"\$type":\s*"[^"]*, {{Format}}=""")]
+    private static partial Regex FormatAtStart();
+
+    [GeneratedRegex($", (?:{Format}|{Comparer}|{Shared}|{Wraps}|{Fields})=")]
+    private static partial Regex FirstAnnotation();
+}

@@ -1,0 +1,95 @@
+using System.Collections.Concurrent;
+using System.Text.Json;
+using Granary.Orleans.Serialization.JsonNet;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Serialization;
+
+/// <summary>Stores the fields of a state as JSON, and reads the JSON of Orleans and of earlier releases too.</summary>
+/// <remarks>
+/// <list type="number">
+/// <item>A state reads back with the data that was saved. Otherwise the start or the write is refused.</item>
+/// <item>A read creates every object that it fills, so no two states share one.</item>
+/// <item>
+/// Json.NET, with which 0.2.0-alpha.0.1561 reads, finds all that it would have written itself. So a property that it sets is written
+/// too if no field has its value, and what it cannot parse is an annotation in a <see cref="Header"/>.
+/// </item>
+/// </list>
+/// The contracts of System.Text.Json are not used. They cannot name a subtype that appears later, or give an ID to a shared object only.
+/// </remarks>
+internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProvider services) : IGrainStorageSerializer
+{
+    private readonly ConcurrentDictionary<Type, StateType> _states = new();
+    private readonly TypeCodecs _codecs = new(settings, services);
+    private readonly TypeNames _names = new(settings, services);
+
+    public BinaryData Serialize<T>(T? input)
+    {
+        var state = Describe(typeof(T));
+        if (state.Problems is [var problem, ..])
+        {
+            throw new InvalidOperationException($"The state {typeof(T)} was not saved. {problem}");
+        }
+
+        var (text, isCertain) = LargeStack.Run((state, input), static call => StateWriter.Write(call.state, call.input));
+        if (!isCertain)
+        {
+            Verify(state, text);
+        }
+
+        return new BinaryData(text);
+    }
+
+    public T? Deserialize<T>(BinaryData input) => Read(Describe(typeof(T)), input, skipped: null) is T state ? state : default;
+
+    /// <summary>Returns the members of a text that a read passes over.</summary>
+    public List<SkippedMember> FindSkipped(Type type, ReadOnlyMemory<byte> text)
+    {
+        List<SkippedMember> skipped = [];
+        Read(Describe(type), text, skipped);
+        return skipped;
+    }
+
+    public StateType Describe(Type type) =>
+        _states.GetOrAdd(type, static (type, self) => new StateType(type, self._codecs, self._names), this);
+
+    private static void Verify(StateType state, byte[] text)
+    {
+        try
+        {
+            Read(state, text, skipped: null);
+        }
+        catch (InvalidOperationException failure)
+        {
+            throw new InvalidOperationException(
+                $"The state {state.Type} was not saved, because it could not be read again. {failure.Message} " +
+                "Give that member another type or a converter, or exclude it with [JsonIgnore].");
+        }
+    }
+
+    private static object? Read(StateType state, ReadOnlyMemory<byte> text, List<SkippedMember>? skipped)
+    {
+        if (text.Span.Trim(" \t\r\n"u8).IsEmpty)
+        {
+            return null;
+        }
+
+        try
+        {
+            return ReadStrict(state, text, skipped);
+        }
+        catch (InvalidOperationException failure) when (failure.InnerException is JsonException)
+        {
+            // Earlier releases have accepted edits with comments, single quotes or bare names.
+            if (LenientJson.ToStrict(text.Span) is not { } strict)
+            {
+                throw;
+            }
+
+            return ReadStrict(state, strict, skipped: null);
+        }
+    }
+
+    private static object? ReadStrict(StateType state, ReadOnlyMemory<byte> text, List<SkippedMember>? skipped) =>
+        LargeStack.Run((state, text, skipped), static call => StateReader.Read(call.state, call.text, call.skipped));
+}

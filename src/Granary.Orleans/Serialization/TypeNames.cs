@@ -1,0 +1,61 @@
+using System.Collections.Concurrent;
+using System.Text.RegularExpressions;
+using Granary.Orleans.Serialization.JsonNet;
+using Granary.Streams.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Serialization;
+using Orleans.Serialization.TypeSystem;
+
+namespace Granary.Orleans.Serialization;
+
+/// <summary>Converts between types and their names in a text, and knows the application's rules for them.</summary>
+internal sealed partial class TypeNames(JsonNetSettings settings, IServiceProvider services)
+{
+    private readonly ConcurrentDictionary<Type, string> _names = new();
+    private readonly ConcurrentDictionary<string, Type> _types = new();
+
+    /// <summary>An application's own binder decides alone which types are allowed.</summary>
+    public bool HasOwnBinder => settings.HasOwnBinder;
+
+    public string Of(Type type) => _names.GetOrAdd(type, static (type, all) => AssemblyDetails().Replace(all.NameOf(type), ""), settings);
+
+    /// <summary>Returns null if the name is unknown. The type may not be allowed.</summary>
+    public Type? Find(string name)
+    {
+        if (_types.TryGetValue(name, out var known))
+        {
+            return known;
+        }
+
+        var type = settings.Bind(name) ?? Resolve(name);
+        return type is null ? null : _types.GetOrAdd(name, type);
+    }
+
+    public bool IsAllowedByOrleans(Type type) =>
+        settings.Bind(HasOwnBinder ? Of(type) : RuntimeTypeNameFormatter.Format(type)) == type;
+
+    public bool IsForbidden(Type type)
+    {
+        var assembly = type.Assembly.GetName().Name!;
+        return services.GetServices<ITypeFilter>().Any(filter => filter.IsTypeAllowed(type) == false)
+            || services.GetServices<ITypeNameFilter>().Any(filter => filter.IsTypeNameAllowed(type.FullName!, assembly) == false)
+            || type.GenericTypeArguments.Any(IsForbidden)
+            || (type.IsArray && IsForbidden(type.GetElementType()!));
+    }
+
+    [GeneratedRegex(@", (?:Version|Culture|PublicKeyToken)=[^,\]]*")]
+    private static partial Regex AssemblyDetails();
+
+    private Type? Resolve(string name)
+    {
+        try
+        {
+            var resolver = services.GetRequiredService<TypeResolver>();
+            return !HasOwnBinder && resolver.TryResolveType(RenamedAssemblyBinder.Rename(name), out var type) ? type : null;
+        }
+        catch (Exception failure) when (failure is TypeLoadException or ArgumentException or IOException)
+        {
+            return null;
+        }
+    }
+}
