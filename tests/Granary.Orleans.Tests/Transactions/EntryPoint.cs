@@ -34,6 +34,17 @@ internal static class EntryPoint
             return await Moving.KilledStep.Run(step);
         }
 
+        if (args is ["describe-states", .. var states])
+        {
+            return Storage.Graphs.StateGraphTests.Describe(states);
+        }
+
+        if (args is ["with-release", var check, var library, var statesSeed])
+        {
+            Storage.ReleasedSerializerTests.Run(check, library, statesSeed);
+            return 0;
+        }
+
         if (args is ["queues"])
         {
             return Queues.OrleansVersionTests.AddQueues();
