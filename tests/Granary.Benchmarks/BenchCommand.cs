@@ -57,6 +57,7 @@ internal static class BenchCommand
         ProviderCommands.CreateMessages(),
         ProviderCommands.CreateIndexes(),
         ProviderCommands.CreateMove(),
+        ProviderCommands.CreateSerializer(),
         ApplicationCommands.CreateGrains(),
         ApplicationCommands.CreateRecovery(),
         StoresCommand.Create(),

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Granary.Benchmarks.Documents;
+using Granary.Benchmarks.Reports;
 using static Granary.Benchmarks.CompareCommand;
 
 namespace Granary.Benchmarks.Providers;
@@ -33,6 +34,20 @@ internal static class ProviderCommands
         "Measure each step of a move of 200,000 grains from Redis into an embedded store, and back.",
         [],
         static (_, quick, report, token) => new MoveBenchmark(quick ? 20_000 : 200_000, report).Run(token));
+
+    // It starts no server, so it does not publish one.
+    public static Command CreateSerializer()
+    {
+        var rounds = RoundsOption();
+        var command = new Command("serializer", "Compare the serializer of grain states with that of 0.2.0-alpha.0.1561.") { rounds };
+        command.SetAction(async (parsed, token) =>
+        {
+            var report = new Report(await Conditions.Now("on the runtime", token), Console.Out);
+            await new SerializerComparison(parsed.GetValue(rounds) ?? 5, report).Run(token);
+            report.WriteTargets();
+        });
+        return command;
+    }
 
     public static Command CreateQueues()
     {
