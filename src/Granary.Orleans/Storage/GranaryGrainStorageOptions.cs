@@ -12,8 +12,8 @@ public sealed class GranaryGrainStorageOptions : IStorageProviderSerializerOptio
     public int PieceBytes { get; set; } = 1 << 20;
 
     /// <summary>
-    /// The serializer of the states. The default is the one that the application has registered, or else Orleans' JSON format, including
-    /// the members that have their default value.
+    /// The serializer of the states. The default is the one that the application has registered, or else one that stores a state's
+    /// fields as JSON.
     /// </summary>
     public IGrainStorageSerializer GrainStorageSerializer { get; set; } = default!;
 

@@ -1,8 +1,10 @@
 using Granary.Grains.Serialization;
 using Granary.Orleans.Activations;
+using Granary.Orleans.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
+using Orleans;
 using Orleans.Storage;
 
 namespace Granary.Orleans.Storage;
@@ -21,6 +23,7 @@ internal static class GranaryStorageServices
         RecoveryWatch.AddTo(services);
         UnitsOfWork.AddTo(services);
         services.TryAddSingleton<StoredStates>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IConfigurationValidator, StateTypeCheck>());
     }
 
     /// <summary>Gives the options of each name their default serializer.</summary>
