@@ -25,6 +25,12 @@ internal static class AttributedStates
 
         private string? _code;
 
+        [Id(0)]
+        private List<int> _attempts = [];
+
+        [JsonIgnore]
+        public List<int> Attempts => [.. _attempts];
+
         public bool IsPaid { get; set; }
 
         [SystemJson.JsonIgnore]
@@ -45,8 +51,18 @@ internal static class AttributedStates
 
         public string? Token { get; set; }
 
-        public static Payment WithSecrets() =>
-            new() { IsPaid = true, _pin = Secret, Card = Secret, Holder = Secret, Code = Secret, Token = Secret, Hash = "h", Note = "n" };
+        public static Payment WithSecrets() => new()
+        {
+            IsPaid = true,
+            _pin = Secret,
+            _attempts = [7],
+            Card = Secret,
+            Holder = Secret,
+            Code = Secret,
+            Token = Secret,
+            Hash = "h",
+            Note = "n",
+        };
 
         public bool ShouldSerializeToken() => !IsPaid;
     }

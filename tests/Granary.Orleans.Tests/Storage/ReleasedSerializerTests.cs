@@ -21,7 +21,7 @@ public sealed class ReleasedSerializerTests
     };
 
     /// <summary>Runs a check in a process of its own, because no silo starts in one that has two releases.</summary>
-    public static void Run(string check, string library, string seed)
+    internal static void Run(string check, string library, string seed)
     {
         var silo = StateSerializers.BuildSilo();
         var serializers = new Serializers(silo, StateSerializers.Of(silo), StateSerializers.OfRelease(silo, library));

@@ -24,7 +24,7 @@ public sealed class StateAttributeTests
         var read = Ours.Deserialize<Payment>(text)!;
 
         Assert.DoesNotContain(Secret, text.ToString(), StringComparison.Ordinal);
-        Assert.Equal((true, "unknown", "h", "n"), (read.IsPaid, read.Holder, read.Hash, read.Note));
+        Assert.Equal((true, "unknown", "h", "n", 7), (read.IsPaid, read.Holder, read.Hash, read.Note, read.Attempts.Single()));
     }
 
     [Fact]
@@ -32,7 +32,9 @@ public sealed class StateAttributeTests
     {
         var text = Silo.GetRequiredService<IGrainStorageSerializer>().Serialize(Payment.WithSecrets());
 
-        Assert.Equal(Secret, Ours.Deserialize<Payment>(text)!.Card);
+        var read = Ours.Deserialize<Payment>(text)!;
+
+        Assert.Equal((Secret, Secret), (read.Card, read.Code));
     }
 
     [Fact]

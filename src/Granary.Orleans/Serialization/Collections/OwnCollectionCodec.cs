@@ -103,6 +103,7 @@ internal sealed class OwnCollectionCodec : TypeCodec
 
         var collection = _description.Create();
         reader.Register(header.Id, collection, header.Start);
+        _description.Callbacks.OnDeserializing?.Invoke(collection);
 
         // The ID belongs to the collection, and not to the copy of its items.
         var withoutId = header with { Id = null, TypeName = header.TypeName ?? header.Id };
@@ -128,7 +129,8 @@ internal sealed class OwnCollectionCodec : TypeCodec
     {
         var others = _description.Fields.Where(one => one != Holder);
         var hasNothingElse = others.All(one => !writer.IsInObject && one.IsDefault(one.Get(value)) && one.IsDefault(one.Initial));
-        if (!hasNothingElse || Holder is not { Codec: CollectionCodec { TakesId: true } codec, Problem: null } holder)
+        var needsCreator = _description.HasExcludedFields && !_description.HasDefaultConstructor;
+        if (!hasNothingElse || needsCreator || Holder is not { Codec: CollectionCodec { TakesId: true } codec, Problem: null } holder)
         {
             return null;
         }

@@ -47,7 +47,7 @@ internal sealed class FieldContracts(TypeCodecs codecs) : VisibleContracts
         return contract;
 
         static bool IsStored(StoredMember member, JsonProperty property) =>
-            member.Name == property.PropertyName && member is not ShownProperty { Excluded: not null };
+            member.Name == property.PropertyName && member is not ShownProperty { IsExcluded: true };
     }
 
     private static void Bind(JsonProperty property, StoredField field)

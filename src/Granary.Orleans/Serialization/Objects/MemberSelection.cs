@@ -32,7 +32,7 @@ internal sealed class MemberSelection
             Add(field);
         }
 
-        var visible = contract.Members.Where(one => _visible.ContainsKey(one) || (!one.IsIgnored && !TypeFields.IsExcluded(one.Member)));
+        var visible = contract.Members.Where(static one => !one.IsIgnored);
         Members = [.. visible.Select(one => _visible.GetValueOrDefault(one) ?? new ShownProperty(owner, one)), .. _hidden];
     }
 
@@ -84,7 +84,8 @@ internal sealed class MemberSelection
     private void AddPrivate(FieldInfo field, PropertyInfo? property, VisibleMember? namesake, bool isIncluded)
     {
         var ownName = ClaimName(field, property);
-        if (namesake is { IsIgnored: false, Member: PropertyInfo getter } && !_visible.ContainsKey(namesake) && Returns(namesake, field))
+        var isFree = namesake is { IsIgnored: false } && !_visible.ContainsKey(namesake) && !TypeFields.IsExcluded(namesake.Member);
+        if (isFree && namesake!.Member is PropertyInfo getter && Returns(namesake, field))
         {
             _visible[namesake] = new StoredField(_owner, namesake.Name, field.FieldType, field, namesake)
             {
@@ -147,8 +148,14 @@ internal sealed class MemberSelection
             return namesake.Member is PropertyInfo { CanWrite: true };
         }
 
-        var isView = field.IsDefined(typeof(IdAttribute)) && namesake.Type != field.FieldType && !_contract.IsOptIn;
-        return (namesake.IsIgnored || TypeFields.IsExcluded(namesake.Member)) && !isView;
+        if (!namesake.IsIgnored && !TypeFields.IsExcluded(namesake.Member))
+        {
+            return false;
+        }
+
+        // The ID asks for the field to be stored, and the attribute may only hide a view or a copy of it.
+        var hasId = field.IsDefined(typeof(IdAttribute)) && !_contract.IsOptIn;
+        return !hasId || (namesake.Type == field.FieldType && Returns(namesake, field));
 
         bool MayReturn(PropertyInfo view) => !view.CanWrite && view.PropertyType.IsAssignableFrom(field.FieldType)
             && GetterProbe.ReturnsSample(_owner.Type, view, field, seed: 3) != false;

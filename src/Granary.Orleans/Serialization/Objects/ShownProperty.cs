@@ -9,11 +9,16 @@ namespace Granary.Orleans.Serialization.Objects;
 internal sealed class ShownProperty(ObjectDescription owner, VisibleMember visible)
     : StoredMember(owner, visible.Name, visible.Type, visible)
 {
+    private readonly bool _isIgnored = TypeFields.IsExcluded(visible.Member);
+
     /// <summary>Null for an excluded field.</summary>
     public PropertyInfo? Property { get; } = visible.Member as PropertyInfo;
 
     /// <summary>The excluded field that an earlier release has stored under this name, or null.</summary>
     public FieldInfo? Excluded { get; init; }
+
+    /// <summary>Whether it is only read, because an attribute that Json.NET does not know excludes it.</summary>
+    public bool IsExcluded => _isIgnored || Excluded is not null;
 
     public bool IsSettable => Excluded is not null || Property?.CanWrite == true;
 
@@ -29,7 +34,7 @@ internal sealed class ShownProperty(ObjectDescription owner, VisibleMember visib
 
     public override void Write(StateWriter writer, object instance)
     {
-        if (Excluded is not null || Property is not { CanRead: true } || (!IsAlwaysNeeded && Candidates is [] && !MayBeFilled))
+        if (IsExcluded || Property is not { CanRead: true } || (!IsAlwaysNeeded && Candidates is [] && !MayBeFilled))
         {
             return;
         }
