@@ -25,6 +25,9 @@ internal readonly partial record struct Header(int Start, string? Id, string? Ty
     /// <summary>On the items of an application's collection, the ID of the object with its fields. On that object, <c>here</c>.</summary>
     public const string Fields = "Fields";
 
+    /// <summary>The dimensions of an empty array that has several, such as <c>0x3</c>.</summary>
+    public const string Lengths = "Lengths";
+
     public static string Annotation(string name, string value) => $", {name}={value}";
 
     public static Header Of(int start, string? id, string? annotatedName)
@@ -54,6 +57,6 @@ internal readonly partial record struct Header(int Start, string? Id, string? Ty
     [GeneratedRegex($$"""^\s*\{\s*("\$id":\s*"1",\s*)?"\$type":\s*"[^"]*, {{Format}}=""")]
     private static partial Regex FormatAtStart();
 
-    [GeneratedRegex($", (?:{Format}|{Comparer}|{Shared}|{Wraps}|{Fields})=")]
+    [GeneratedRegex($", (?:{Format}|{Comparer}|{Shared}|{Wraps}|{Fields}|{Lengths})=")]
     private static partial Regex FirstAnnotation();
 }

@@ -138,6 +138,13 @@ internal sealed class StateReader
         }
     }
 
+    /// <summary>Passes over the items that only Json.NET needs, because an annotation says where the collection is.</summary>
+    public void SkipCopy(ref Utf8JsonReader json, in Header header)
+    {
+        Skipped?.Add(new SkippedMember(header.Start, IsComputed: true));
+        SkipMembers(ref json);
+    }
+
     public void Register(string? id, object? value, int start)
     {
         if (id is not null)

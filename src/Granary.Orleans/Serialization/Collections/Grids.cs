@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Globalization;
 
 namespace Granary.Orleans.Serialization.Collections;
 
@@ -22,6 +23,26 @@ internal static class Grids
         Items = static array => (List<TRow>)ToLists((Array)array, ((Array)array).GetEnumerator(), typeof(List<TRow>), dimension: 0),
         Build = (rows, _) => ToArray(grid, rows),
     };
+
+    /// <summary>Adds what the nested lists do not show: the dimensions after an empty one.</summary>
+    public static Slot Annotate(StateWriter writer, Array grid, Slot slot)
+    {
+        var dimensions = Enumerable.Range(0, grid.Rank).ToList();
+        if (dimensions.Exists(dimension => grid.GetLowerBound(dimension) != 0))
+        {
+            throw writer.Refusal("Its indexes do not start at 0. Use an ordinary array.");
+        }
+
+        return grid.Length > 0 ? slot : slot.With(Header.Annotation(Header.Lengths, string.Join('x', dimensions.Select(grid.GetLength))));
+    }
+
+    public static Array CreateEmpty(Type grid, string annotation)
+    {
+        int[] lengths = [.. annotation.Split('x').Select(static length => int.Parse(length, CultureInfo.InvariantCulture))];
+        return lengths.Contains(0)
+            ? Array.CreateInstanceFromArrayType(grid, lengths)
+            : throw new FormatException($"The array {annotation} is not empty. Remove the annotation {Header.Lengths}.");
+    }
 
     private static IList ToLists(Array array, IEnumerator cells, Type listType, int dimension)
     {

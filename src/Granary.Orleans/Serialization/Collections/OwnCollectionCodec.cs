@@ -96,8 +96,7 @@ internal sealed class OwnCollectionCodec : TypeCodec
 
         if (fields is not null)
         {
-            reader.Skipped?.Add(new SkippedMember(header.Start, IsComputed: true));
-            StateReader.SkipMembers(ref json);
+            reader.SkipCopy(ref json, header);
             return reader.Resolve(fields, this);
         }
 

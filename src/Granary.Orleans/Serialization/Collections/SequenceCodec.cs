@@ -67,10 +67,12 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
     public override void WriteItems(StateWriter writer, object collection, Type type, object? identity, Slot slot)
     {
         var comparer = kind.ComparerType is null ? "" : AnnotateComparer(writer, collection, ref slot);
+        slot = collection is Array { Rank: > 1 } grid ? Grids.Annotate(writer, grid, slot) : slot;
         var cycles = writer.Shared.Cycles;
         var written = WriteContent(writer, kind.Items(collection), type, identity, slot);
         written.Comparer = comparer;
-        if (kind.Fill is not null && !kind.TakesId && collection.GetType() == type && collection is not Array { Length: 0 })
+        var mayChange = collection is Array array ? array.Length > 0 : kind.Fill is not null || collection is BitArray;
+        if (mayChange && !kind.TakesId && collection.GetType() == type)
         {
             writer.Shared.AddCopy(collection, written);
         }
@@ -95,16 +97,20 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
         var shared = header.Find(Header.Shared);
         if (shared is not null && reader.TryFind(shared, out var first) && Type.IsInstanceOfType(first))
         {
-            reader.Skipped?.Add(new SkippedMember(header.Start, IsComputed: true));
-            StateReader.SkipMembers(ref json);
+            reader.SkipCopy(ref json, header);
             return first;
         }
 
         if (header.Find(Header.Wraps) is { } inner && kind.InnerType is not null)
         {
-            reader.Skipped?.Add(new SkippedMember(header.Start, IsComputed: true));
-            StateReader.SkipMembers(ref json);
+            reader.SkipCopy(ref json, header);
             return Activator.CreateInstance(DefaultType, reader.Resolve(inner, codecs.Of(kind.InnerType), initial));
+        }
+
+        if (header.Find(Header.Lengths) is { } lengths && Type.IsArray)
+        {
+            reader.SkipCopy(ref json, header);
+            return Grids.CreateEmpty(Type, lengths);
         }
 
         var comparer = header.Find(Header.Comparer) is { } name && kind.ComparerType is not null

@@ -126,7 +126,7 @@ internal sealed class GraphGenerator(Random random, IGrainFactory grains)
     {
         if (type.IsArray)
         {
-            int[] lengths = [.. new int[type.GetArrayRank()].Select(_ => random.Next(type.IsSZArray ? 0 : 1, 3))];
+            int[] lengths = [.. new int[type.GetArrayRank()].Select(_ => random.Next(3))];
             var array = Array.CreateInstance(type.GetElementType()!, lengths);
             var indexes = new int[array.Rank];
             for (var cell = 0; cell < array.Length; cell++)
@@ -139,7 +139,7 @@ internal sealed class GraphGenerator(Random random, IGrainFactory grains)
                 array.SetValue(Create(type.GetElementType()!), indexes);
             }
 
-            return array.Length > 0 && type.IsSZArray ? Remember(array) : array;
+            return array.Length > 0 ? Remember(array) : array;
         }
 
         if (type == typeof(ExpandoObject))
