@@ -55,7 +55,7 @@ internal sealed class GraphText(bool isExact)
         DateTimeOffset time => $"{time.Ticks} {time.Offset}",
         TimeOnly time => $"{time.Ticks}",
         decimal number when !isExact => number.ToString("G29", CultureInfo.InvariantCulture),
-        byte[] bytes when value.GetType() == typeof(byte[]) => Convert.ToHexString(bytes),
+        byte[] { Length: > 0 } bytes when value.GetType() == typeof(byte[]) => Convert.ToHexString(bytes),
         ReadOnlyMemory<byte> bytes => Convert.ToHexString(bytes.Span),
         Uri uri => uri.OriginalString,
         JsonElement element => element.ValueKind == JsonValueKind.Undefined ? "undefined" : element.GetRawText(),
@@ -87,7 +87,7 @@ internal sealed class GraphText(bool isExact)
 
         // The class of a collection expression is the compiler's, or an empty array, and reads back as a list.
         var isList = type.IsDefined(typeof(CompilerGeneratedAttribute)) || type.Name == "List`1" || value is Array { Length: 0 };
-        var isPrivate = NameHas(type, "Frozen", "Lookup");
+        var isPrivate = NameHas(type, "Frozen", "Lookup", "Grouping");
         var isValue = isOfDotNet && (!isExact || isPrivate || NameHas(type, "Immutable", "ReadOnly") || (isList && !items!.Any()));
         var identity = type.IsDefined(typeof(CompilerGeneratedAttribute)) ? new object() : value;
         var isCopied = isValue && !(isExact && isList && items!.Any());
