@@ -24,7 +24,7 @@ internal sealed class SerializerComparison(int rounds, Report report)
 
     public async Task Run(CancellationToken cancellationToken)
     {
-        await Console.Error.WriteLineAsync($"Preparing release {Release}. The first time, that takes some minutes.");
+        Console.Error.WriteLine($"Preparing release {Release}. The first time, that takes some minutes.");
         var library = await StateSerializers.BuildRelease(cancellationToken);
         var silo = StateSerializers.BuildSilo();
         Dictionary<string, IGrainStorageSerializer> serializers = new()

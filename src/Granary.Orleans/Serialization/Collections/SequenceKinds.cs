@@ -158,12 +158,12 @@ internal static class SequenceKinds<T>
         _ when definition == typeof(Memory<>) => new()
         {
             Items = static memory => MemoryMarshal.ToEnumerable<T>((Memory<T>)memory),
-            Build = static (items, _) => new Memory<T>([.. items]),
+            Build = static (items, _) => items is [] ? default : new Memory<T>([.. items]),
         },
         _ when definition == typeof(ReadOnlyMemory<>) => new()
         {
             Items = static memory => MemoryMarshal.ToEnumerable((ReadOnlyMemory<T>)memory),
-            Build = static (items, _) => new ReadOnlyMemory<T>([.. items]),
+            Build = static (items, _) => items is [] ? default : new ReadOnlyMemory<T>([.. items]),
         },
         _ when definition == typeof(BitArray) => new() { Build = static (items, _) => new BitArray([.. items.Cast<bool>()]) },
         _ => null,

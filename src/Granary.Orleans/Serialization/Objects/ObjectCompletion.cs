@@ -181,8 +181,12 @@ internal sealed class ObjectCompletion(ObjectDescription description, StateReade
             }
             else if (member is StoredField field && HasSetter(field) && reader.HasProperties && isIncomplete && !isArgument)
             {
+                // Json.NET does not set the default value that a member already has.
                 var value = ValueOf(field);
-                TrySet(() => field.Getter!.SetValue(instance, value, BindingFlags.DoNotWrapExceptions, null, null, null));
+                if (!field.IsDefault(value) || !field.IsDefault(field.Get(instance)))
+                {
+                    TrySet(() => field.Getter!.SetValue(instance, value, BindingFlags.DoNotWrapExceptions, null, null, null));
+                }
             }
             else if (member is StoredField { Codec: ScalarCodec } scalar)
             {

@@ -88,9 +88,10 @@ internal sealed class GraphText(bool isExact)
         // The class of a collection expression is the compiler's, or an empty array, and reads back as a list.
         var isList = type.IsDefined(typeof(CompilerGeneratedAttribute)) || type.Name == "List`1" || value is Array { Length: 0 };
         var isPrivate = NameHas(type, "Frozen", "Lookup", "Grouping");
-        var isValue = isOfDotNet && (!isExact || isPrivate || NameHas(type, "Immutable", "ReadOnly") || (isList && !items!.Any()));
+        var isEmpty = value is Array { Length: 0 } || (isList && !items!.Any());
+        var isValue = isOfDotNet && (!isExact || isPrivate || NameHas(type, "Immutable", "ReadOnly") || (isList && isEmpty));
         var identity = type.IsDefined(typeof(CompilerGeneratedAttribute)) ? new object() : value;
-        var isCopied = isValue && !(isExact && isList && items!.Any());
+        var isCopied = isValue && !(isExact && isList && !isEmpty);
         if (!type.IsValueType && !isCopied && !_numbers.TryAdd(identity, _numbers.Count))
         {
             _text.Append(CultureInfo.InvariantCulture, $"#{_numbers[value]}");
