@@ -18,6 +18,13 @@ internal static class AttributedStates
 {
     public const string Secret = "0000-1111";
 
+    internal sealed class Login
+    {
+        [Id(0)]
+        [SystemJson.JsonIgnore]
+        public string? PasswordHash { get; set; }
+    }
+
     internal sealed class Payment
     {
         [NonSerialized]

@@ -28,14 +28,27 @@ public sealed class StateAttributeTests
     }
 
     [Fact]
-    public void A_member_that_only_Json_NET_has_stored_is_still_read()
+    public void A_member_that_only_Json_NET_has_stored_is_still_read_and_no_write_drops_it()
     {
-        var text = Silo.GetRequiredService<IGrainStorageSerializer>().Serialize(Payment.WithSecrets());
+        // A serializer remembers that it has read such a value.
+        var own = StateSerializers.Of(StateSerializers.BuildSilo());
+        var orleans = Silo.GetRequiredService<IGrainStorageSerializer>();
+        own.Deserialize<Payment>(orleans.Serialize(new Payment { Card = "" }));
+        own.Serialize(Payment.WithSecrets());
 
-        var read = Ours.Deserialize<Payment>(text)!;
+        var read = own.Deserialize<Payment>(orleans.Serialize(Payment.WithSecrets()))!;
 
         Assert.Equal((Secret, Secret), (read.Card, read.Code));
+        Assert.Matches(@"Payment\.Card.*JsonProperty", Assert.Throws<InvalidOperationException>(() => own.Serialize(read)).Message);
+        read.Card = null;
+        Assert.Matches(@"Payment\.Code", Assert.Throws<InvalidOperationException>(() => own.Serialize(read)).Message);
+        read.Code = null;
+        Assert.True(own.Deserialize<Payment>(own.Serialize(read))!.IsPaid);
     }
+
+    [Fact]
+    public void A_member_with_an_ID_that_is_hidden_from_a_web_API_is_refused() =>
+        StoredFieldTests.AssertRefused(new Login(), "Login.PasswordHash", "[Newtonsoft.Json.JsonProperty]");
 
     [Fact]
     public void The_attributes_of_Json_NET_apply()

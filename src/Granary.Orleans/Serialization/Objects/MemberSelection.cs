@@ -57,7 +57,14 @@ internal sealed class MemberSelection
         var namesake = visible is null ? Find(property) ?? _computed.Find(one => TypeFields.Stem(one.Member.Name) == stem) : null;
         var isIncluded = TypeFields.IsIncluded(field) || (property is not null && TypeFields.IsIncluded(property));
         var isExcluded = TypeFields.IsExcluded(field) || (property is not null && TypeFields.IsExcluded(property));
-        if (isExcluded || visible?.IsIgnored == true || (visible is null && !isIncluded && IsLeftOut(field, namesake)))
+        if (visible is { IsIgnored: false } && IdOf(field, property) is not null && TypeFields.HasSystemIgnore(visible.Member))
+        {
+            _visible[visible] = new StoredField(_owner, visible.Name, field.FieldType, field, visible)
+            {
+                Problem = $"It has both an [Id] and System.Text.Json's [JsonIgnore]. {ShownProperty.IgnoreRemedy}",
+            };
+        }
+        else if (isExcluded || visible?.IsIgnored == true || (visible is null && !isIncluded && IsLeftOut(field, namesake)))
         {
             HasExcludedFields = true;
 

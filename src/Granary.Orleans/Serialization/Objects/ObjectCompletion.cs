@@ -35,6 +35,7 @@ internal sealed class ObjectCompletion(ObjectDescription description, StateReade
         }
 
         RestoreFields();
+        shown.FindAll(_values.ContainsKey).ForEach(property => property.OnRead(_values[property]));
         var matching = new PropertyMatching(reader, instance, OffsetOf, isMissing: field => !IsInText(field));
         if (lacksField || (isIncomplete && reader.HasProperties))
         {

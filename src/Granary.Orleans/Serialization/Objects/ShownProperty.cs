@@ -1,4 +1,6 @@
+using System.Collections;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using Granary.Orleans.Serialization.Collections;
 using Granary.Orleans.Serialization.JsonNet;
 
@@ -9,7 +11,13 @@ namespace Granary.Orleans.Serialization.Objects;
 internal sealed class ShownProperty(ObjectDescription owner, VisibleMember visible)
     : StoredMember(owner, visible.Name, visible.Type, visible)
 {
+    public const string IgnoreRemedy =
+        "Add [Newtonsoft.Json.JsonProperty] to store it, or [Newtonsoft.Json.JsonIgnore] to leave it out and drop its stored values.";
+
     private readonly bool _isIgnored = TypeFields.IsExcluded(visible.Member);
+
+    // Whether this process has read data of the member that a write would drop, although the application may need it.
+    private volatile bool _hasStoredData;
 
     /// <summary>Null for an excluded field.</summary>
     public PropertyInfo? Property { get; } = visible.Member as PropertyInfo;
@@ -32,8 +40,24 @@ internal sealed class ShownProperty(ObjectDescription owner, VisibleMember visib
     private bool IsAlwaysNeeded =>
         (IsSettable && !Owner.IsPlain) || Owner.CreatorParameters.Contains(Name, StringComparer.OrdinalIgnoreCase);
 
+    /// <summary>Records the value that a text has for it.</summary>
+    public void OnRead(object? value)
+    {
+        var isMeant = !TypeFields.HasSystemIgnore(Visible!.Member) || Excluded?.IsDefined(typeof(NonSerializedAttribute)) == true;
+        if (!isMeant && IsSettable && IsData(value))
+        {
+            _hasStoredData = true;
+        }
+    }
+
     public override void Write(StateWriter writer, object instance)
     {
+        if (_hasStoredData && IsData(Excluded is null ? Property!.GetValue(instance) : Excluded.GetValue(instance)))
+        {
+            var name = $"{TypeOrigin.ShortName(Owner.Type)}.{Visible!.Member.Name}";
+            throw writer.Refusal($"Stored states have data in {name}, which System.Text.Json's [JsonIgnore] would drop. {IgnoreRemedy}");
+        }
+
         if (IsExcluded || Property is not { CanRead: true } || (!IsAlwaysNeeded && Candidates is [] && !MayBeFilled))
         {
             return;
@@ -70,6 +94,14 @@ internal sealed class ShownProperty(ObjectDescription owner, VisibleMember visib
     /// <summary>Whether the getter returns the same object again, and not a copy.</summary>
     public bool IsKept(object instance, object? value) =>
         value is not null && GetterProbe.TryGet(Property!, instance, out var again) && again == value;
+
+    private static bool IsData(object? value) => value switch
+    {
+        null => false,
+        IEnumerable items => items.Cast<object>().Any(),
+        ValueType => !value.Equals(RuntimeHelpers.GetUninitializedObject(value.GetType())),
+        _ => true,
+    };
 
     // The failure of a getter counts only if its value is all that is stored of a field.
     private bool TryGet(object instance, out object? value)

@@ -51,9 +51,12 @@ internal static class TypeFields
             return true;
         }
 
-        var isIgnored = member.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition == JsonIgnoreCondition.Always;
-        return member.IsDefined(typeof(NonSerializedAttribute)) || (isIgnored && !JsonNetContract.IsIncluded(member));
+        return member.IsDefined(typeof(NonSerializedAttribute)) || HasSystemIgnore(member);
     }
+
+    /// <summary>Whether System.Text.Json's attribute excludes a member. It may only be meant to hide that from a web API.</summary>
+    public static bool HasSystemIgnore(MemberInfo member) =>
+        member.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition == JsonIgnoreCondition.Always && !JsonNetContract.IsIncluded(member);
 
     /// <summary>Whether a member has an attribute that asks for it to be stored.</summary>
     public static bool IsIncluded(MemberInfo member) =>
