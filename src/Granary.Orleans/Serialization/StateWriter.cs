@@ -266,8 +266,11 @@ internal sealed class StateWriter
     {
         if (!State.Allows(type, declared.Type))
         {
+            var remedy = !TypeOrigin.IsFramework(type) || type.IsGenericType || type.IsArray
+                ? "Mark the type with [GenerateSerializer], declare the member with that type"
+                : type.IsVisible ? "Declare the member with that type" : "The type is private to .NET. Store its data in a record";
             throw Refusal($"It has a value of the type {type}, which the state does not declare and Orleans does not allow. " +
-                "Mark the type with [GenerateSerializer], declare the member with that type, or exclude it with [JsonIgnore].");
+                $"{remedy}, or exclude it with [JsonIgnore].");
         }
     }
 }

@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Collections.Concurrent;
 using System.Data;
+using System.Net.Mail;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
@@ -19,7 +20,8 @@ internal sealed class TypeCodecs(JsonNetSettings settings, IServiceProvider serv
     private static readonly Type[] Resources =
     [
         typeof(Task), typeof(ValueTask), typeof(CancellationToken), typeof(Thread), typeof(WeakReference), typeof(IDisposable),
-        typeof(IAsyncDisposable), typeof(TimeProvider), typeof(IServiceProvider), typeof(MemberInfo),
+        typeof(IAsyncDisposable), typeof(TimeProvider), typeof(IServiceProvider), typeof(MemberInfo), typeof(Random),
+        typeof(FileSystemInfo),
     ];
 
     private static readonly Type[] GenericResources =
@@ -122,9 +124,14 @@ internal sealed class TypeCodecs(JsonNetSettings settings, IServiceProvider serv
             return new UnstorableCodec(type, "is an inline array. Use an array instead.");
         }
 
+        if (type == typeof(MailAddress))
+        {
+            return new UnstorableCodec(type, "has parts that are private to .NET. Store it as a string.");
+        }
+
         if (settings.HasOwnForm(type))
         {
-            return new ConvertedCodec(type, this);
+            return new ConvertedCodec(type, this) { UnknownField = settings.FindUnknownField(type) };
         }
 
         return type.IsAbstract || type == typeof(object) ? new OpenCodec(type, this) : CreateForFields(type);

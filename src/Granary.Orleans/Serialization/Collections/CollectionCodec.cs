@@ -31,6 +31,15 @@ internal abstract class CollectionCodec(Type declared, Type created) : TypeCodec
     /// <summary>Returns a new collection of this type, with the items and the comparer of another.</summary>
     public abstract object Copy(object collection);
 
+    /// <summary>Returns a new collection of this type, with the comparer of another.</summary>
+    public abstract object Copy(object collection, List<object?> items);
+
+    /// <summary>Returns null for a value that only stands in for a collection, such as a query.</summary>
+    public abstract List<object?>? ListItems(object collection);
+
+    /// <summary>Refuses a collection that cannot be copied or read, because the hash code of a key has no end.</summary>
+    public abstract void RequireHashCodes(StateWriter writer, object collection);
+
     /// <summary>Replaces the items of a mutable collection.</summary>
     public abstract void Fill(object target, object source);
 

@@ -23,6 +23,8 @@ internal sealed class MapCodec<TKey, TValue>(
 
     private TypeCodec Value => field ??= Codecs.Of(typeof(TValue));
 
+    protected override object? KeyOf(KeyValuePair<TKey, TValue> item) => item.Key;
+
     protected override WrittenValue WriteContent(
         StateWriter writer, IEnumerable<KeyValuePair<TKey, TValue>> items, Type type, object? identity, in Slot slot)
     {

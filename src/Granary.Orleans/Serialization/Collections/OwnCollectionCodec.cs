@@ -36,6 +36,8 @@ internal sealed class OwnCollectionCodec : TypeCodec
         bool TakesItems(Type parameter) => parameter != typeof(object) && parameter.IsAssignableFrom(Items.DefaultType);
     }
 
+    public ObjectDescription Description => _description;
+
     public override IEnumerable<TypePart> Parts => [.. _fields.Parts, new TypePart(Items, IsRequired: false)];
 
     private CollectionCodec Items => (CollectionCodec)_codecs.Of(_items);
@@ -62,6 +64,8 @@ internal sealed class OwnCollectionCodec : TypeCodec
             throw writer.Refusal($"{Type.Name} has a comparer of its own. Pass that in a constructor without parameters.");
         }
 
+        Items.RequireHashCodes(writer, value);
+        writer.IsCertain &= !_description.Callbacks.RunAfterRead;
         if (HasOnlyItems)
         {
             // Json.NET reads a reference only to a collection that it can create empty.
@@ -107,18 +111,37 @@ internal sealed class OwnCollectionCodec : TypeCodec
         // The ID belongs to the collection, and not to the copy of its items.
         var withoutId = header with { Id = null, TypeName = header.TypeName ?? header.Id };
         var runsCode = reader.HasProperties && (_hasAdd || _withItems is not null);
+        object? held = null;
         if (Holder is { } holder && (!runsCode || (holder is InheritedItems && _hasAdd)))
         {
-            holder.Set(collection, holder.Codec.Read(ref json, reader, withoutId, holder.InitialIn(collection)));
+            held = holder.Codec.Read(ref json, reader, withoutId, holder.InitialIn(collection));
+            holder.Set(collection, held);
         }
         else
         {
             Add(collection, Items.Read(ref json, reader, withoutId, initial: null)!);
         }
 
-        _description.Callbacks.OnDeserialized?.Invoke(collection);
+        if (held is not null)
+        {
+            _description.Inherited?.Complete(reader, collection, hasFields: !reader.HasProperties);
+        }
+
+        _description.Callbacks.EndRead(reader, collection);
+
+        // The items may depend on a field that the text lacks, such as a count.
+        var isGuess = reader.HasProperties && _description.Inherited is null;
+        if (isGuess && held is IEnumerable items && CountOf(items) != CountOf((IEnumerable)collection))
+        {
+            throw LacksFields();
+        }
+
         return collection;
+
+        static int CountOf(IEnumerable all) => all.Cast<object>().Count();
     }
+
+    private FormatException LacksFields() => new($"The text has only the items of {Type}. Give it a constructor for them.");
 
     private bool MayHoldItems(StoredField field) =>
         field.Codec is CollectionCodec codec && codec.ItemType == Items.ItemType && codec.IsMap == Items.IsMap;
@@ -147,8 +170,7 @@ internal sealed class OwnCollectionCodec : TypeCodec
             return;
         }
 
-        var constructor = _withItems
-            ?? throw new FormatException($"The text has only the items of {Type}. Give it a constructor for them.");
+        var constructor = _withItems ?? throw LacksFields();
         constructor.Invoke(collection, BindingFlags.DoNotWrapExceptions, binder: null, [items], culture: null);
     }
 }

@@ -49,6 +49,19 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
 
     public override object Copy(object collection) => Build([.. kind.Items(collection)], ComparerOf(collection));
 
+    public override object Copy(object collection, List<object?> items) => Build([.. items.Cast<T>()], ComparerOf(collection));
+
+    public override List<object?>? ListItems(object collection) =>
+        DefaultType.IsInstanceOfType(collection) && kind.IsDefault?.Invoke(collection) != true ? [.. kind.Items(collection)] : null;
+
+    public override void RequireHashCodes(StateWriter writer, object collection)
+    {
+        if (HasObjectKeys && HasEndlessKey(kind.Items(collection), ComparerOf(collection)))
+        {
+            throw writer.Refusal(HashedFields.Problem);
+        }
+    }
+
     public override void Fill(object target, object source) => kind.Fill!(target, [.. kind.Items(source)]);
 
     public override void Write(StateWriter writer, object value, in Slot slot)
@@ -66,6 +79,7 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
 
     public override void WriteItems(StateWriter writer, object collection, Type type, object? identity, Slot slot)
     {
+        RequireHashCodes(writer, collection);
         var comparer = kind.ComparerType is null ? "" : AnnotateComparer(writer, collection, ref slot);
         slot = collection is Array { Rank: > 1 } grid ? Grids.Annotate(writer, grid, slot) : slot;
         var cycles = writer.Shared.Cycles;
@@ -94,6 +108,11 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
 
     public override object? Read(ref Utf8JsonReader json, StateReader reader, in Header header, object? initial)
     {
+        if (json.TokenType == JsonTokenType.String && header is { Id: null, TypeName: null } && Type.IsAssignableFrom(typeof(string)))
+        {
+            return JsonStrings.Read(ref json);
+        }
+
         var shared = header.Find(Header.Shared);
         if (shared is not null && reader.TryFind(shared, out var first) && Type.IsInstanceOfType(first))
         {
@@ -132,6 +151,8 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
 
     public override object? ReadNull(ref Utf8JsonReader json, StateReader reader) =>
         Type.IsValueType ? Activator.CreateInstance(Type) : null;
+
+    protected virtual object? KeyOf(T item) => item;
 
     protected virtual WrittenValue WriteContent(StateWriter writer, IEnumerable<T> items, Type type, object? identity, in Slot slot)
     {
@@ -224,6 +245,10 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
         return items;
     }
 
+    private bool HasEndlessKey(IEnumerable<T> items, object? comparer) =>
+        comparer is null && kind.ComparerType?.Name.StartsWith(nameof(IEqualityComparer), StringComparison.Ordinal) == true
+        && HashedFields.HaveCycle(items.Select(KeyOf));
+
     private object? ComparerOfAny(object? collection)
     {
         if (collection is null || kind.ComparerType is null)
@@ -291,6 +316,11 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
 
     private object BuildWithIncompleteKeys(StateReader reader, object? early, List<T> items, object? comparer)
     {
+        if (HasEndlessKey(items, comparer))
+        {
+            throw new FormatException(HashedFields.Problem);
+        }
+
         var collection = kind.Build?.Invoke(items, comparer) ?? early ?? kind.Create!(comparer, 0);
         try
         {
@@ -305,14 +335,17 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
         reader.Repair(() =>
         {
             reader.Field = field;
-            if (collection is ICollection<T> keyed && keyed.Count == items.Count && items.TrueForAll(keyed.Contains))
+
+            // A cycle may have closed after its key was added, as it does when Json.NET reads.
+            if (collection is ICollection<T> keyed && keyed.Count == items.Count
+                && (HasEndlessKey(items, comparer) || items.TrueForAll(keyed.Contains)))
             {
                 return;
             }
 
-            if (!IsMutable)
+            if (!IsMutable || HasEndlessKey(items, comparer))
             {
-                throw new FormatException("It is immutable, and a key contains it.");
+                throw new FormatException(IsMutable ? HashedFields.Problem : "It is immutable, and a key contains it.");
             }
 
             BuildComplete(reader, collection, items, comparer);

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections;
 using System.Collections.Concurrent;
 using System.Collections.Frozen;
@@ -164,6 +165,11 @@ internal static class SequenceKinds<T>
         {
             Items = static memory => MemoryMarshal.ToEnumerable((ReadOnlyMemory<T>)memory),
             Build = static (items, _) => items is [] ? default : new ReadOnlyMemory<T>([.. items]),
+        },
+        _ when definition == typeof(ReadOnlySequence<>) => new()
+        {
+            Items = static sequence => ((ReadOnlySequence<T>)sequence).ToArray(),
+            Build = static (items, _) => items is [] ? default : new ReadOnlySequence<T>([.. items]),
         },
         _ when definition == typeof(BitArray) => new() { Build = static (items, _) => new BitArray([.. items.Cast<bool>()]) },
         _ => null,

@@ -21,6 +21,7 @@ internal sealed class ConvertedCodec : TypeCodec
     private readonly JsonProperty? _member;
     private readonly object? _default;
     private readonly bool _isTrusted;
+    private readonly bool _hasExactForm;
     private bool? _keepsDefault;
     private bool _failsOnNull;
 
@@ -34,7 +35,16 @@ internal sealed class ConvertedCodec : TypeCodec
         _member = member;
         _default = type.IsValueType && Nullable.GetUnderlyingType(type) is null ? RuntimeHelpers.GetUninitializedObject(type) : null;
         _isTrusted = member is null && !codecs.Settings.HasOwnResolver && Array.Exists(Trusted, type.IsAssignableTo);
+        _hasExactForm = member is null && ExactForms.Has(type) && !codecs.Settings.HasConverter(type);
     }
+
+    /// <summary>A field that the type's form lacks, or null.</summary>
+    public string? UnknownField { get; init; }
+
+    public override string? Problem => UnknownField is null
+        ? null
+        : $"{TypeOrigin.ShortName(Type)} is stored through the GetObjectData of its base class, which lacks {UnknownField}. " +
+            "Override that method and read the member in the serialization constructor, or mark it with [JsonIgnore].";
 
     /// <summary>Whether a converter takes every value of the declared type, whatever its text starts with.</summary>
     public bool IsOfConverter
@@ -70,6 +80,11 @@ internal sealed class ConvertedCodec : TypeCodec
 
     public override void Write(StateWriter writer, object value, in Slot slot)
     {
+        if (Problem is not null)
+        {
+            throw writer.Refusal(Problem);
+        }
+
         var converted = new ConvertedValue(writer.State, _member);
         if (_default is not null && !slot.IsTyped && RuntimeHelpers.Equals(value, _default) && !KeepsDefault(converted))
         {
@@ -78,7 +93,7 @@ internal sealed class ConvertedCodec : TypeCodec
         }
 
         writer.IsCertain &= _isTrusted;
-        var text = converted.Write(value, Type, writer);
+        var text = TextOf(converted, writer, value);
         if (!IsOfConverter && value is IEnumerable items && !KeepsItems(converted, text, items))
         {
             throw writer.Refusal($"{TypeOrigin.ShortName(Type)} would read back without its items. Use a list or a dictionary.");
@@ -125,6 +140,20 @@ internal sealed class ConvertedCodec : TypeCodec
             _failsOnNull = true;
             return _default;
         }
+    }
+
+    private string TextOf(ConvertedValue converted, StateWriter writer, object value)
+    {
+        try
+        {
+            return (_hasExactForm ? ExactForms.Write(writer, value, ReadBack) : null) ?? converted.Write(value, Type, writer);
+        }
+        catch (Exception failure) when (failure is not InvalidOperationException && LargeStack.IsOfData(failure))
+        {
+            throw new InvalidOperationException(writer.Refusal($"{failure.Message} Correct the value or its converter.").Message, failure);
+        }
+
+        object? ReadBack() => TryRead(converted, () => converted.Write(value, Type, within: null));
     }
 
     // Json.NET adds to a copy of a struct such as StringValues.

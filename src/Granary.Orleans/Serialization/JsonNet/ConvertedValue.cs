@@ -3,6 +3,7 @@ using System.Net;
 using System.Runtime.CompilerServices;
 using System.Text;
 using Newtonsoft.Json;
+using Newtonsoft.Json.Linq;
 using Newtonsoft.Json.Serialization;
 using Orleans.Serialization;
 
@@ -27,6 +28,7 @@ internal sealed class ConvertedValue(StateType state, JsonProperty? member) : IS
         var serializer = CreateSerializer(within is null ? null : new WrittenReferences(within));
         using var text = new StringWriter(CultureInfo.InvariantCulture);
         using var writer = new GuardedWriter(text, DepthLimit(serializer), within) { Formatting = serializer.Formatting };
+        writer.MarksStrings = value is JToken;
         if (member?.Converter is { CanWrite: true } converter)
         {
             converter.WriteJson(writer, value, serializer);
@@ -49,7 +51,13 @@ internal sealed class ConvertedValue(StateType state, JsonProperty? member) : IS
             return converter.ReadJson(reader, type, existingValue: null, serializer);
         }
 
-        return serializer.Deserialize(reader, type);
+        var value = ExactForms.Read(text, type) ?? serializer.Deserialize(reader, type);
+        if (value is JToken token && within is not null)
+        {
+            JsonTokens.Correct(token, text, keepsOffsets: !within.HasProperties);
+        }
+
+        return value;
     }
 
     public Type BindToType(string? assemblyName, string typeName)
@@ -120,6 +128,20 @@ internal sealed class ConvertedValue(StateType state, JsonProperty? member) : IS
     // Json.NET recurses without checking its stack.
     private sealed class GuardedWriter(TextWriter text, int maxDepth, StateWriter? within) : JsonTextWriter(text)
     {
+        public bool MarksStrings { get; set; }
+
+        public override void WriteValue(string? value)
+        {
+            if (MarksStrings && JsonTokens.Mark(value) is { } marked)
+            {
+                WriteRawValue(marked);
+            }
+            else
+            {
+                base.WriteValue(value);
+            }
+        }
+
         public override void WriteStartObject()
         {
             Check();

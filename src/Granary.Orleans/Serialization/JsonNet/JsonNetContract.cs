@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Reflection;
 using System.Runtime.ExceptionServices;
+using System.Runtime.Serialization;
 using Granary.Orleans.Serialization.Collections;
 using Granary.Orleans.Serialization.Objects;
 using Granary.Orleans.Serialization.Values;
@@ -26,7 +27,8 @@ internal sealed record JsonNetContract(
             Join(contract.OnSerializingCallbacks),
             Join(contract.OnSerializedCallbacks),
             Join(contract.OnDeserializingCallbacks),
-            Join(contract.OnDeserializedCallbacks));
+            Join(contract.OnDeserializedCallbacks),
+            type.IsAssignableTo(typeof(IDeserializationCallback)) && !TypeOrigin.IsFramework(type));
         var usesCreator = contract.OverrideCreator is not null || contract.DefaultCreator is null;
         var parameters = usesCreator ? contract.CreatorParameters : new JsonPropertyCollection(type);
         Type[] types = [.. parameters.Select(static one => one.PropertyType!)];
@@ -127,4 +129,31 @@ internal sealed class VisibleMember(MemberInfo member, string name, Type type)
 }
 
 internal sealed record SerializationCallbacks(
-    Action<object>? OnSerializing, Action<object>? OnSerialized, Action<object>? OnDeserializing, Action<object>? OnDeserialized);
+    Action<object>? OnSerializing,
+    Action<object>? OnSerialized,
+    Action<object>? OnDeserializing,
+    Action<object>? OnDeserialized,
+    bool IsDeserializationCallback)
+{
+    public bool RunAfterRead => OnDeserialized is not null || IsDeserializationCallback;
+
+    public void EndRead(StateReader reader, object instance)
+    {
+        OnDeserialized?.Invoke(instance);
+        if (!IsDeserializationCallback)
+        {
+            return;
+        }
+
+        // The interface promises a complete graph, but a struct has been copied by then.
+        var callback = (IDeserializationCallback)instance;
+        if (instance is ValueType)
+        {
+            callback.OnDeserialization(sender: null);
+        }
+        else
+        {
+            reader.Repair(() => callback.OnDeserialization(sender: null));
+        }
+    }
+}

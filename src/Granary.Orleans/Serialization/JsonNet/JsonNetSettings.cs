@@ -1,5 +1,10 @@
 using System.Collections;
 using System.Collections.Concurrent;
+using System.ComponentModel;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Runtime.Serialization;
+using Granary.Orleans.Serialization.Objects;
 using Granary.Streams.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
@@ -54,7 +59,7 @@ internal sealed class JsonNetSettings
         HasOwnResolver || _hasConverter.GetOrAdd(type, static (type, self) => self.FindConverter(type), this);
 
     /// <summary>Whether Json.NET stores the type as one string or number, such as through its TypeConverter.</summary>
-    public bool IsText(Type type) => Contracts.ResolveContract(type) is JsonPrimitiveContract;
+    public bool IsText(Type type) => Contracts.ResolveContract(type) is JsonPrimitiveContract && !IsOnlyParsed(type);
 
     /// <summary>Whether Json.NET stores something else than the type's members or items.</summary>
     public bool HasOwnForm(Type type)
@@ -64,6 +69,22 @@ internal sealed class JsonNetSettings
         return contract is JsonISerializableContract or JsonDynamicContract or JsonLinqContract
             || (contract.InternalConverter is not null && !isPair)
             || contract is JsonContainerContract { ItemConverter: not null };
+    }
+
+    /// <summary>Returns a field that a class has added below the GetObjectData that stores it, or null.</summary>
+    public string? FindUnknownField(Type type)
+    {
+        if (type.IsAbstract || Contracts.ResolveContract(type) is not JsonISerializableContract { InternalConverter: null })
+        {
+            return null;
+        }
+
+        var added = TypeFields.Of(type, type.GetInterfaceMap(typeof(ISerializable)).TargetMethods[0].DeclaringType);
+        return added.Where(IsData).Select(TypeFields.SourceName).FirstOrDefault();
+
+        static bool IsData(FieldInfo field) =>
+            !TypeOrigin.IsFramework(field.DeclaringType!) && !TypeFields.IsOfEvent(field) && !TypeFields.IsExcluded(field)
+            && (TypeFields.OwnerOf(field) is { } property ? !TypeFields.IsExcluded(property) : field.IsPublic || !TypeFields.IsLock(field));
     }
 
     public bool IsCollection(Type type) =>
@@ -92,6 +113,20 @@ internal sealed class JsonNetSettings
         {
             return null;
         }
+    }
+
+    // A TypeConverter that does not override ConvertTo calls ToString, which may return only the name of the type.
+    private static bool IsOnlyParsed(Type type)
+    {
+        var own = type.GetMethod(nameof(ToString), []);
+        if (own is null || TypeOrigin.IsFramework(type) || type.IsAssignableTo(typeof(IFormattable)))
+        {
+            return false;
+        }
+
+        var methods = TypeDescriptor.GetConverter(type).GetType().GetMethods().Where(static one => one.Name == "ConvertTo");
+        return (TypeOrigin.IsFramework(own.DeclaringType!) || own.IsDefined(typeof(CompilerGeneratedAttribute)))
+            && methods.All(static one => one.DeclaringType == typeof(TypeConverter));
     }
 
     private bool FindConverter(Type type)

@@ -3,6 +3,7 @@ using Granary.Orleans.Serialization.Objects;
 using Newtonsoft.Json;
 using Newtonsoft.Json.Serialization;
 using Orleans;
+using JsonIncludeAttribute = System.Text.Json.Serialization.JsonIncludeAttribute;
 
 namespace Granary.Orleans.Serialization.JsonNet;
 
@@ -14,17 +15,21 @@ internal class VisibleContracts : DefaultContractResolver
     /// <summary>Returns the contract that a collection class would have if it were an object.</summary>
     public JsonObjectContract AsObject(Type type) => CreateObjectContract(type);
 
-    // 0.2.0-alpha.0.1561 stores a private property with an ID through its accessors.
+    // 0.2.0-alpha.0.1561 stores a private property with an ID through its accessors. One with [JsonInclude] may convert an
+    // excluded member.
     protected override List<MemberInfo> GetSerializableMembers(Type objectType)
     {
         var members = base.GetSerializableMembers(objectType);
         for (var level = objectType; level is not null && !TypeOrigin.IsFramework(level); level = level.BaseType)
         {
-            var withId = level.GetProperties(TypeFields.Declared).Where(static one => one.IsDefined(typeof(IdAttribute)));
-            members.AddRange([.. withId.Where(property => !members.Exists(one => one.Name == property.Name))]);
+            var marked = level.GetProperties(TypeFields.Declared).Where(IsMarked);
+            members.AddRange([.. marked.Where(property => !members.Exists(one => one.Name == property.Name))]);
         }
 
         return members;
+
+        static bool IsMarked(PropertyInfo property) => property.IsDefined(typeof(IdAttribute))
+            || (property.IsDefined(typeof(JsonIncludeAttribute)) && property.CanWrite && !TypeFields.HasAutomaticGetter(property));
     }
 
     protected override JsonProperty CreateProperty(MemberInfo member, MemberSerialization memberSerialization)

@@ -18,6 +18,34 @@ internal static class GetterProbe
     public static bool? ReturnsSample(Type type, PropertyInfo property, FieldInfo field, int seed) =>
         Sample(field.FieldType, seed) is { } sample ? Returns(type, property, field, sample) : null;
 
+    /// <summary>Whether the getter returns or throws something else when the field has a sample than when it has none.</summary>
+    public static bool DependsOn(Type type, PropertyInfo property, FieldInfo field)
+    {
+        if (type.IsAbstract || !property.CanRead)
+        {
+            return false;
+        }
+
+        // The getter may also depend on the clock.
+        var without = Outcome(sample: null);
+        return !HaveSameItems(without, Outcome(Sample(field.FieldType, seed: 3))) && HaveSameItems(without, Outcome(sample: null));
+
+        object?[] Outcome(object? sample)
+        {
+            try
+            {
+                var value = property.GetValue(Sampled(type, field, sample), BindingFlags.DoNotWrapExceptions, null, null, null);
+                return value is null or string or ValueType
+                    ? [value]
+                    : [.. TypeFields.Of(value.GetType()).Where(IsSimple).Select(one => one.GetValue(value))];
+            }
+            catch (Exception failure) when (LargeStack.IsOfData(failure))
+            {
+                return [failure.GetType()];
+            }
+        }
+    }
+
     /// <summary>Whether two values are one object, or equal structs or strings. A record's Equals would not end in a cycle.</summary>
     public static bool AreSame(object? one, object? other) => one switch
     {
@@ -51,15 +79,24 @@ internal static class GetterProbe
             return false;
         }
 
+        var owner = Sampled(type, field, value);
+        var expected = field.GetValue(owner);
+        return TryGet(property, owner, out var returned) && AreSame(expected, returned);
+    }
+
+    private static bool IsSimple(FieldInfo field) => field.FieldType.IsValueType || field.FieldType == typeof(string);
+
+    // A getter may take a lock.
+    private static object Sampled(Type type, FieldInfo field, object? value)
+    {
         var owner = Blank(type);
-        foreach (var other in TypeFields.Of(type).Where(static one => one.FieldType.IsValueType || one.FieldType == typeof(string)))
+        foreach (var other in TypeFields.Of(type).Where(static one => IsSimple(one) || TypeFields.IsLock(one)))
         {
             other.SetValue(owner, Sample(other.FieldType, seed: 2));
         }
 
         field.SetValue(owner, value);
-        var expected = field.GetValue(owner);
-        return TryGet(property, owner, out var returned) && AreSame(expected, returned);
+        return owner;
     }
 
     private static object? Sample(Type type, int seed)

@@ -79,7 +79,7 @@ internal sealed class MemberSelection
             _visible[visible] = new StoredField(_owner, visible.Name, field.FieldType, field, visible)
             {
                 Id = IdOf(field, property),
-                Problem = TypeOrigin.IsFramework(field.FieldType) ? ProblemOfType(field) : null,
+                Problem = (TypeOrigin.IsFramework(field.FieldType) ? ProblemOfType(field) : null) ?? (isIncluded ? null : Shadow(field)),
             };
         }
         else
@@ -170,6 +170,12 @@ internal sealed class MemberSelection
 
     private string? ProblemOfType(FieldInfo field)
     {
+        if (field.DeclaringType == typeof(Exception))
+        {
+            return $"{TypeOrigin.ShortName(_owner.Type)} is an exception, which has data of the process. Store its message and its " +
+                "members in a record, or give it [Serializable], GetObjectData and the serialization constructor.";
+        }
+
         var type = field.FieldType;
         if ((type == typeof(nint) || type == typeof(nuint)) && TypeOrigin.IsFramework(field.DeclaringType!))
         {
@@ -185,7 +191,7 @@ internal sealed class MemberSelection
     // Storing a private field would be wrong in these cases, and leaving it out might be too.
     private string? Doubt(FieldInfo field, bool isNew)
     {
-        if (TypeOrigin.IsFramework(field.DeclaringType!) || field.FieldType == typeof(object) || field.FieldType == typeof(Lock))
+        if (TypeOrigin.IsFramework(field.DeclaringType!) || TypeFields.IsLock(field))
         {
             return null;
         }
@@ -195,12 +201,52 @@ internal sealed class MemberSelection
             return $"The class has an [OnDeserialized] method, which may compute this field. {Decide}";
         }
 
-        var hiding = _computed.Find(one => HidesValue(one) && Shows((PropertyInfo)one.Member, one.CreateCodec is not null));
+        var hiding = _computed.Find(one => HidesValue(one) && Shows((PropertyInfo)one.Member, one.CreateCodec is not null))
+            ?? (isNew ? _computed.Find(one => HidesValue(one) && IsBackedBy(one, field) && !IsShown()) : null);
         return hiding is null ? null : $"It may hold the value of {hiding.Member.Name}, which is excluded or has a converter. {Decide}";
 
         bool HidesValue(VisibleMember one) => one.CreateCodec is not null || (!_contract.IsOptIn && TypeFields.IsExcluded(one.Member));
 
         bool Shows(PropertyInfo property, bool hasConverter) => GetterProbe.ReturnsSample(_owner.Type, property, field, seed: 3)
             ?? (property.PropertyType == field.FieldType && (hasConverter || property.CanWrite));
+
+        // The text has the value anyway.
+        bool IsShown() => _computed.Exists(one => !one.IsIgnored && !HidesValue(one) && one.Member is PropertyInfo open
+            && (GetterProbe.ReturnsSample(_owner.Type, open, field, seed: 3) == true
+                || (field.FieldType.IsValueType && open.CanWrite && GetterProbe.DependsOn(_owner.Type, open, field))));
+    }
+
+    // Whether a property that has no field of its own name keeps its value in a field, in any form.
+    private bool IsBackedBy(VisibleMember member, FieldInfo field)
+    {
+        var property = (PropertyInfo)member.Member;
+        List<FieldInfo> fields = [.. TypeFields.Of(_owner.Type).Where(static one => !TypeFields.IsLock(one))];
+        var hasValue = property.CanRead && (property.CanWrite || (member.CreateCodec is not null && member.Type == typeof(string)));
+        if (!hasValue || fields.Exists(one => TypeFields.Stem(TypeFields.SourceName(one)) == TypeFields.Stem(property.Name)))
+        {
+            return false;
+        }
+
+        // No sample of a dictionary has the property's key.
+        return IsUsed(field) || (CollectionCodecs.Find(field.FieldType, _owner.Codecs)?.IsMap == true && !fields.Exists(IsUsed));
+
+        bool IsUsed(FieldInfo one) => GetterProbe.DependsOn(_owner.Type, property, one);
+    }
+
+    // Json.NET stores a base class's member although an excluded property of the same name hides it.
+    private string? Shadow(FieldInfo field)
+    {
+        for (var level = _owner.Type; level != field.DeclaringType; level = level.BaseType!)
+        {
+            var hiding = Array.Find(level.GetProperties(TypeFields.Declared), one => one.Name == TypeFields.SourceName(field));
+            if (hiding is { CanWrite: true } && hiding.PropertyType == field.FieldType && TypeFields.IsExcluded(hiding)
+                && !TypeFields.HasAutomaticGetter(hiding))
+            {
+                return $"It is excluded in {level.Name}, but not in {field.DeclaringType!.Name}. Mark the base class's member with " +
+                    "[JsonInclude] to store it, or with [JsonIgnore] to leave it out.";
+            }
+        }
+
+        return null;
     }
 }

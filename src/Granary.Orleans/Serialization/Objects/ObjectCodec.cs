@@ -57,7 +57,7 @@ internal sealed class ObjectCodec : TypeCodec
         // A constructor that throws would fail every read.
         _ = Description.Template;
         Description.Callbacks.OnSerializing?.Invoke(value);
-        writer.IsCertain &= Description.Callbacks.OnDeserialized is null && Extension is null;
+        writer.IsCertain &= !Description.Callbacks.RunAfterRead && Extension is null;
 
         var written = writer.Begin(identity, Type, slot, isArray: false);
         var (field, deferred, wasInObject, wasHidden) = (writer.Field, writer.Deferred, writer.IsInObject, writer.IsHidden);
@@ -104,7 +104,8 @@ internal sealed class ObjectCodec : TypeCodec
 
         reader.Field = outer;
         Extension?.Add(reader, instance, unknown!);
-        Description.Callbacks.OnDeserialized?.Invoke(instance);
+        Description.Inherited?.Complete(reader, instance, hasFields: true);
+        Description.Callbacks.EndRead(reader, instance);
         return instance;
     }
 

@@ -8,7 +8,8 @@ namespace Granary.Orleans.Serialization.Objects;
 /// <summary>Gives a value to the fields that an object's text lacks. The others end with their stored values.</summary>
 /// <remarks>
 /// A field is missing if it is new or excluded, or if the text has properties. Its value may come from a constructor with parameters or
-/// from a setter, so these run here, and only here. They run before the stored collections and objects are put back.
+/// from a setter, so these run here, and only here. They run on private copies of shared initial values, before the stored ones are put
+/// back. What they change in a stored argument is undone.
 /// </remarks>
 /// <param name="description">The object's type.</param>
 /// <param name="reader">The read.</param>
@@ -18,6 +19,10 @@ internal sealed class ObjectCompletion(ObjectDescription description, StateReade
 {
     private readonly StoredMember[] _members = description.Members;
     private readonly Dictionary<StoredMember, object?> _values = [];
+    private readonly Snapshot _stored = new(reader, instance, hasAllFields: !reader.HasProperties);
+
+    // The properties whose values have objects that are stored elsewhere too.
+    private readonly HashSet<StoredMember> _referring = [];
     private Exception? _failure;
 
     public void Run()
@@ -31,7 +36,15 @@ internal sealed class ObjectCompletion(ObjectDescription description, StateReade
         if ((isIncomplete && (description.Creator is not null || runsSetters)) || (needsComparers && description.Creator is not null))
         {
             Construct();
+            var copies = new InitialCopies(description, reader, instance, _stored);
+            if (isIncomplete && runsSetters)
+            {
+                Array.ForEach(description.Fields, field => copies.Replace(field, IsInText(field)));
+            }
+
             RunSetters(isIncomplete);
+            copies.RemoveUnchanged();
+            _stored.Restore();
         }
 
         RestoreFields();
@@ -109,7 +122,24 @@ internal sealed class ObjectCompletion(ObjectDescription description, StateReade
         if (!_values.TryGetValue(member, out var value))
         {
             reader.Field = member as StoredField ?? reader.Field;
+            var references = reader.References;
             _values[member] = value = reader.ReadAt(OffsetOf(member), member.Codec, (member as StoredField)?.InitialIn(instance));
+            if (references != reader.References)
+            {
+                _referring.Add(member);
+            }
+        }
+
+        return value;
+    }
+
+    // Returns a value for the application's code. That may change a property's value which is only a copy.
+    private object? Lend(StoredMember member)
+    {
+        var value = ValueOf(member);
+        if (member is StoredField || _referring.Contains(member))
+        {
+            _stored.Add(value);
         }
 
         return value;
@@ -155,7 +185,7 @@ internal sealed class ObjectCompletion(ObjectDescription description, StateReade
             return parameter.HasDefaultValue && !reader.HasProperties ? parameter.DefaultValue : null;
         }
 
-        var value = ValueOf(member);
+        var value = Lend(member);
         if (value is null || parameter.ParameterType.IsInstanceOfType(value))
         {
             return value;
@@ -177,13 +207,13 @@ internal sealed class ObjectCompletion(ObjectDescription description, StateReade
             var isArgument = description.CreatorParameters.Contains(member.Name, StringComparer.OrdinalIgnoreCase);
             if (member is ShownProperty { IsSettable: true } property && isIncomplete && !isArgument)
             {
-                var value = ValueOf(property);
+                var value = Lend(property);
                 TrySet(() => property.Set(instance, value));
             }
             else if (member is StoredField field && HasSetter(field) && reader.HasProperties && isIncomplete && !isArgument)
             {
                 // Json.NET does not set the default value that a member already has.
-                var value = ValueOf(field);
+                var value = Lend(field);
                 if (!field.IsDefault(value) || !field.IsDefault(field.Get(instance)))
                 {
                     TrySet(() => field.Getter!.SetValue(instance, value, BindingFlags.DoNotWrapExceptions, null, null, null));

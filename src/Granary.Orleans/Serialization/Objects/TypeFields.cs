@@ -43,6 +43,10 @@ internal static class TypeFields
     /// <summary>Whether a field holds the subscribers of an event, who subscribe again in each activation.</summary>
     public static bool IsOfEvent(FieldInfo field) => field.DeclaringType!.GetEvent(field.Name, Declared) is not null;
 
+    /// <summary>Whether a field of the application has a type that classes use for their locks.</summary>
+    public static bool IsLock(FieldInfo field) =>
+        (field.FieldType == typeof(object) || field.FieldType == typeof(Lock)) && !TypeOrigin.IsFramework(field.DeclaringType!);
+
     /// <summary>Whether a member has an attribute that excludes it, and none that includes it for Json.NET.</summary>
     public static bool IsExcluded(MemberInfo member)
     {
@@ -56,7 +60,8 @@ internal static class TypeFields
 
     /// <summary>Whether System.Text.Json's attribute excludes a member. It may only be meant to hide that from a web API.</summary>
     public static bool HasSystemIgnore(MemberInfo member) =>
-        member.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition == JsonIgnoreCondition.Always && !JsonNetContract.IsIncluded(member);
+        member.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenWriting
+        && !JsonNetContract.IsIncluded(member);
 
     /// <summary>Whether a member has an attribute that asks for it to be stored.</summary>
     public static bool IsIncluded(MemberInfo member) =>

@@ -21,6 +21,35 @@ internal sealed class RawJsonCodec : TypeCodec
 
     public override void Write(StateWriter writer, object value, in Slot slot)
     {
+        try
+        {
+            WriteElement(writer, value, slot);
+        }
+        catch (Exception failure) when (LargeStack.IsOfData(failure))
+        {
+            throw writer.Refusal($"Its JSON cannot be written: {failure.Message} Correct the value, or store it as a string.");
+        }
+    }
+
+    public override object? Read(ref Utf8JsonReader json, StateReader reader, in Header header, object? initial)
+    {
+        if (header.TypeName is null)
+        {
+            return Parse(reader.TakeText(ref json, header));
+        }
+
+        // Json.NET has stored these types without their content.
+        var hasValue = reader.TryEnter(ref json, "\"$value\""u8);
+        var value = hasValue ? Parse(reader.TakeText(ref json, default)) : null;
+        StateReader.SkipMembers(ref json);
+        return value ?? (Type == typeof(JsonElement) ? default(JsonElement) : null);
+    }
+
+    public override object? ReadNull(ref Utf8JsonReader json, StateReader reader) =>
+        Type == typeof(JsonElement) ? JsonElement.ParseValue(ref json) : null;
+
+    private void WriteElement(StateWriter writer, object value, in Slot slot)
+    {
         var element = value switch
         {
             JsonDocument document => document.RootElement,
@@ -52,23 +81,6 @@ internal sealed class RawJsonCodec : TypeCodec
             writer.Json.WriteEndObject();
         }
     }
-
-    public override object? Read(ref Utf8JsonReader json, StateReader reader, in Header header, object? initial)
-    {
-        if (header.TypeName is null)
-        {
-            return Parse(reader.TakeText(ref json, header));
-        }
-
-        // Json.NET has stored these types without their content.
-        var hasValue = reader.TryEnter(ref json, "\"$value\""u8);
-        var value = hasValue ? Parse(reader.TakeText(ref json, default)) : null;
-        StateReader.SkipMembers(ref json);
-        return value ?? (Type == typeof(JsonElement) ? default(JsonElement) : null);
-    }
-
-    public override object? ReadNull(ref Utf8JsonReader json, StateReader reader) =>
-        Type == typeof(JsonElement) ? JsonElement.ParseValue(ref json) : null;
 
     private object? Parse(ReadOnlyMemory<byte> text)
     {

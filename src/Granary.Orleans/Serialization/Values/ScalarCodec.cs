@@ -39,7 +39,7 @@ internal sealed class ScalarCodec : TypeCodec
         Base64<byte[]>(static value => value, static bytes => bytes),
         Base64<Memory<byte>>(static value => value, static bytes => bytes),
         Base64<ReadOnlyMemory<byte>>(static value => value, static bytes => bytes),
-        Base64<BinaryData>(static value => value, static bytes => new BinaryData(bytes)),
+        Text<BinaryData>(WriteBinary, ParseBinary),
         Number<byte>(),
         Number<sbyte>(),
         Number<short>(),
@@ -128,6 +128,31 @@ internal sealed class ScalarCodec : TypeCodec
     }
 
     private object? ValueOfEmpty() => _wasObject ? Activator.CreateInstance(Type) : throw new FormatException("It lacks its $value.");
+
+    // A media type makes it a data URL.
+    private static void WriteBinary(Utf8JsonWriter json, BinaryData value)
+    {
+        if (value.MediaType is null)
+        {
+            json.WriteBase64StringValue(value.ToMemory().Span);
+        }
+        else
+        {
+            json.WriteStringValue($"data:{value.MediaType};base64,{Convert.ToBase64String(value.ToMemory().Span)}");
+        }
+    }
+
+    private static BinaryData ParseBinary(ref Utf8JsonReader json)
+    {
+        if (!json.ValueSpan.StartsWith("data:"u8))
+        {
+            return new BinaryData(json.GetBytesFromBase64());
+        }
+
+        var url = json.GetString()!;
+        var comma = url.LastIndexOf(',');
+        return new BinaryData(Convert.FromBase64String(url[(comma + 1)..]), url["data:".Length..(comma - ";base64".Length)]);
+    }
 
     private static ScalarCodec Text<T>(Action<Utf8JsonWriter, T> write, Parser parse) =>
         new(typeof(T), JsonTokenType.String, (json, value) => write(json, (T)value), parse);
