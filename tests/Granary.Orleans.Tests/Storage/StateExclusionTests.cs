@@ -29,6 +29,10 @@ public sealed class StateExclusionTests
     public void A_property_behind_an_excluded_one_of_the_same_name_is_refused() => AssertRefused<Hiding?>(null, "Hiding.Password");
 
     [Fact]
+    public void A_field_behind_a_view_that_is_hidden_from_a_web_API_is_refused() =>
+        AssertRefused<Viewed?>(null, "Viewed._lines", "[JsonInclude]", "[NonSerialized]");
+
+    [Fact]
     public void A_member_that_is_ignored_when_writing_is_not_stored() =>
         Assert.DoesNotContain(Secret, Ours.Serialize(new WriteIgnored { Password = Secret }).ToString(), StringComparison.Ordinal);
 
@@ -81,6 +85,14 @@ public sealed class StateExclusionTests
     {
         [JsonIgnore]
         public new string? Password { get => base.Password; set => base.Password = value; }
+    }
+
+    private sealed class Viewed
+    {
+        private readonly List<int> _lines = [];
+
+        [SystemJson.JsonIgnore]
+        public IReadOnlyList<int> Lines => _lines;
     }
 
     private sealed class WriteIgnored

@@ -43,6 +43,10 @@ internal sealed class MemberSelection
     private static bool IsAutomatic(FieldInfo field, PropertyInfo property) =>
         TypeFields.OwnerOf(field)?.HasSameMetadataDefinitionAs(property) == true && TypeFields.HasAutomaticGetter(property);
 
+    // 0.2.0-alpha.0.1561 does not know the attribute, and stores the field behind such a view.
+    private static bool IsHiddenFromWeb(VisibleMember? view) =>
+        view is { IsIgnored: false, Member: PropertyInfo { CanWrite: false } property } && TypeFields.HasSystemIgnore(property);
+
     private static uint? IdOf(FieldInfo field, MemberInfo? property) =>
         (field.GetCustomAttribute<IdAttribute>() ?? property?.GetCustomAttribute<IdAttribute>())?.Id;
 
@@ -63,6 +67,13 @@ internal sealed class MemberSelection
             {
                 Problem = $"It has both an [Id] and System.Text.Json's [JsonIgnore]. {ShownProperty.IgnoreRemedy}",
             };
+        }
+        else if (!isExcluded && !isIncluded && IsHiddenFromWeb(namesake) && IsLeftOut(field, namesake))
+        {
+            _hidden.Add(new StoredField(_owner, ClaimName(field, property), field.FieldType, field, visible: null)
+            {
+                Problem = $"System.Text.Json's [JsonIgnore] on {namesake!.Member.Name} would drop its stored values. {Decide}",
+            });
         }
         else if (isExcluded || visible?.IsIgnored == true || (visible is null && !isIncluded && IsLeftOut(field, namesake)))
         {
