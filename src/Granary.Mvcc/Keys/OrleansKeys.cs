@@ -8,12 +8,13 @@ public static class OrleansKeys
     // The state's type, the index's name and the hash of its definition.
     private const int IndexIdSegments = 3;
 
-    /// <summary>Whether even an idle application overwrites a key: a heartbeat, a checkpoint, or an index's record or mark.</summary>
+    /// <summary>Whether even an idle application overwrites a key: a heartbeat, a checkpoint, or an index's records or mark.</summary>
     public static bool IsBookkeeping(ReadOnlySpan<byte> key)
     {
         var own = InApplication(key);
         return own.StartsWith("membership/alive/"u8) || own.StartsWith("streams/checkpoints/"u8) || own.SequenceEqual("storage/!indexed"u8)
-            || (own.StartsWith("indexes/"u8) && Skip(own, IndexIdSegments).StartsWith("!records/"u8));
+            || (own.StartsWith("indexes/"u8) && Skip(own, IndexIdSegments).StartsWith("!records/"u8))
+            || (own.StartsWith("indexes/"u8) && Skip(own, 1 + IndexIdSegments).StartsWith("builds/"u8));
     }
 
     /// <summary>Cuts the key of an index's entry or duplicate off before its value. Any other key is returned as it is.</summary>

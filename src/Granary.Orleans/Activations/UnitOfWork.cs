@@ -33,9 +33,6 @@ namespace Granary.Orleans.Activations;
 /// <param name="model">The class of the activation.</param>
 internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainContext? activation = null, GrainModel? model = null)
 {
-    // Each further attempt needs a unique value to have been released in between.
-    private const int MaxAttempts = 10;
-
     private TrackedState[] _states = [];
     private Task _lastWrite = Task.CompletedTask;
     private bool _isAbandoned;
@@ -172,12 +169,15 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
                     ? await state.Storage.Delete(key, etag, parts, cancellationToken)
                     : await state.Storage.Put(key, etag, value, parts, cancellationToken);
             }
-            catch (InconsistentStateException conflict) when (entries is not null && conflict.StoredEtag == etag && attempt < MaxAttempts)
+            catch (InconsistentStateException conflict) when (entries is not null && conflict.StoredEtag == etag)
             {
-                if (!await silo.Indexes.ResolveConflict(entries, cancellationToken))
+                if (!await silo.Indexes.ResolveConflict(entries, attempt, cancellationToken))
                 {
                     throw;
                 }
+
+                entries = await silo.Indexes.Prepare(state, etag, indexed!, isClear, cancellationToken);
+                parts = StoreWrite.Combine(part, entries.Write, published, Txn?.Acknowledgement);
             }
             catch (Exception unknown) when (isClear && etag is null && items.Count > 0 && MayHaveHappened(unknown))
             {

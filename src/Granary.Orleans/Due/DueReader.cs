@@ -66,19 +66,25 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
 
     private async Task Follow(CancellationToken cancellationToken)
     {
-        var revision = (await client.RangeAsync(keys.Prefix, cancellationToken: cancellationToken)).Revision;
+        var prefix = keys.Prefix;
+        var revision = (await client.RangeAsync(prefix, cancellationToken: cancellationToken)).Revision;
+        lock (_gate)
+        {
+            _earliestNew = null;
+        }
+
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task[] parts = [Watch(revision + 1, ending.Token), Advance(ending.Token)];
+        Task[] parts = [Watch(prefix, revision + 1, ending.Token), Advance(prefix, ending.Token)];
         var ended = await Task.WhenAny(parts);
         await ending.CancelAsync();
         await Task.WhenAll(parts).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await (ended.Exception?.InnerException is CompactedException ? Task.CompletedTask : ended);
     }
 
-    private async Task Watch(long revision, CancellationToken cancellationToken)
+    private async Task Watch(Bytes prefix, long revision, CancellationToken cancellationToken)
     {
         var options = new WatchOptions { StartRevision = revision, ExcludeDeletions = true };
-        await foreach (var update in client.WatchAsync(KeyRange.Prefix(keys.Prefix), options, cancellationToken))
+        await foreach (var update in client.WatchAsync(KeyRange.Prefix(prefix), options, cancellationToken))
         {
             lock (_gate)
             {
@@ -91,18 +97,18 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
         }
     }
 
-    private async Task Advance(CancellationToken cancellationToken)
+    private async Task Advance(Bytes prefix, CancellationToken cancellationToken)
     {
-        var cursor = keys.Prefix;
+        var cursor = prefix;
         var lookAhead = Second;
         var readUntil = DateTime.MinValue;
         Queue<Bytes> page = [];
-        while (true)
+        while (keys.Prefix == prefix)
         {
             if (_newKeys.Reader.TryRead(out _) || (page.Count == 0 && Now >= readUntil))
             {
                 readUntil = Now + lookAhead;
-                var range = BeginRead(cursor, readUntil);
+                var range = BeginRead(cursor, KeyAfter(prefix, readUntil));
                 var read = await client.RangeAsync(range, Page, cancellationToken);
                 cursor = range.Key;
                 page = new Queue<Bytes>(read.KeyValues.Select(static one => one.Key));
@@ -111,14 +117,14 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             }
 
             List<Bytes> due = [];
-            for (var now = Now; page.TryPeek(out var key) && TimeOf(key) <= now;)
+            for (var now = Now; page.TryPeek(out var key) && TimeOf(prefix, key) <= now;)
             {
                 due.Add(page.Dequeue());
             }
 
             if (due.Count == 0)
             {
-                await Wait(page.TryPeek(out var next) ? TimeOf(next) : readUntil, cancellationToken);
+                await Wait(page.TryPeek(out var next) ? TimeOf(prefix, next) : readUntil, cancellationToken);
                 continue;
             }
 
@@ -130,7 +136,7 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             }
             else
             {
-                cursor = KeyAfter(Now);
+                cursor = KeyAfter(prefix, Now);
                 page.Clear();
                 readUntil = DateTime.MinValue;
                 await Task.Delay(Second, cancellationToken);
@@ -139,7 +145,7 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
     }
 
     // From now on, the watch reports each new key that the read may miss.
-    private KeyRange BeginRead(Bytes cursor, DateTime until)
+    private KeyRange BeginRead(Bytes cursor, Bytes end)
     {
         lock (_gate)
         {
@@ -147,7 +153,7 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             _earliestNew = null;
 
             // The clock can have been set back.
-            _readEnd = KeyAfter(until) is var end && end > from ? end : from.Successor();
+            _readEnd = end > from ? end : from.Successor();
             return KeyRange.Between(from, _readEnd);
         }
     }
@@ -173,7 +179,8 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             await Task.Delay(pause, cancellationToken);
             var startedAt = Stopwatch.GetTimestamp();
             _dueKeys.Reader.TryRead(out _);
-            var overdue = KeyRange.Between(keys.Prefix, KeyAfter(Now));
+            var prefix = keys.Prefix;
+            var overdue = KeyRange.Between(prefix, KeyAfter(prefix, Now));
             var earliest = (await client.RangeAsync(overdue, Page with { Limit = 1 }, cancellationToken)).KeyValues.SingleOrDefault()?.Key;
             if (earliest is { } stuck && stuck == previous)
             {
@@ -218,8 +225,8 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
         }
     }
 
-    private DateTime TimeOf(Bytes key) => TimeText.Parse(key.Span[keys.Prefix.Length..]);
+    private static DateTime TimeOf(Bytes prefix, Bytes key) => TimeText.Parse(key.Span[prefix.Length..]);
 
-    private Bytes KeyAfter(DateTime until) =>
-        KeyRange.Prefix((byte[])[.. keys.Prefix.Span, .. Encoding.UTF8.GetBytes(TimeText.Of(until))]).End;
+    private static Bytes KeyAfter(Bytes prefix, DateTime until) =>
+        KeyRange.Prefix((byte[])[.. prefix.Span, .. Encoding.UTF8.GetBytes(TimeText.Of(until))]).End;
 }

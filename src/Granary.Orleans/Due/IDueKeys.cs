@@ -10,7 +10,7 @@ internal interface IDueKeys
     /// <summary>What the keys stand for, in a log message.</summary>
     string Description { get; }
 
-    /// <summary>The text of <see cref="TimeText"/> follows it in each key.</summary>
+    /// <summary>The text of <see cref="TimeText"/> follows it in each key. It changes when an index is built again.</summary>
     Bytes Prefix { get; }
 
     /// <summary>Acts on keys that are due, and deletes them. Silos may do so concurrently, and again if a key stays.</summary>

@@ -12,7 +12,8 @@ namespace Granary.Orleans.Expiry;
 
 /// <summary>Reads each state whose entry in an expiry's index is due, which clears it. It activates no grain.</summary>
 internal sealed class ExpiringStates(
-    StateExpiry expiry, IndexKeys indexKeys, StoredStates states, StateContents contents, IServiceProvider services) : IDueKeys
+    StateExpiry expiry, IndexKeys indexKeys, IndexEntries entries, StoredStates states, StateContents contents, IServiceProvider services)
+    : IDueKeys
 {
     private static readonly MethodInfo ReadAs =
         typeof(ExpiringStates).GetMethod(nameof(Read), BindingFlags.NonPublic | BindingFlags.Static)!;
@@ -21,11 +22,17 @@ internal sealed class ExpiringStates(
 
     public string Description => $"expiring states of {expiry.Index.StateType.Name}";
 
-    public Bytes Prefix { get; } = indexKeys.Entries(expiry.Index, value: "");
+    public Bytes Prefix => expiry.Index.Folder.AllEntries;
 
     public Task Take(IReadOnlyList<Bytes> keys, CancellationToken cancellationToken) => DueWork.ForEach(keys, async entry =>
     {
-        var key = indexKeys.Parse(expiry.Index, entry).State;
+        var (value, key) = indexKeys.Parse(expiry.Index, entry);
+        if (expiry.Index.IsObsolete(value))
+        {
+            await entries.Repair(expiry.Index, key, [value], cancellationToken);
+            return;
+        }
+
         var address = states.Parse(key) ?? throw new FormatException($"{entry} is not the entry of a state. Delete it.");
         var type = contents.DeclaredTypeOf(address)
             ?? (await address.Storage.Read(key, cancellationToken) is { } stored ? contents.TypeOf(address, stored.Value) : null);

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Granary.Orleans.Indexes;
 
 namespace Granary.Orleans.Expiry;
@@ -7,11 +8,27 @@ internal sealed record StateExpiry(StateIndex Index)
 {
     private const string IndexName = "expiry";
 
+    // A member that was never set is in the first year, also with some years added. So are the epochs of Unix and of Windows.
+    private static readonly DateTime Earliest = new(2000, 1, 1, 0, 0, 0, DateTimeKind.Utc);
+
     /// <param name="expiresAt">Returns a <see cref="DateTime"/> or a <see cref="DateTimeOffset"/>.</param>
     public static StateExpiry Of<TState, TTime>(Func<TState, TTime> expiresAt)
     {
         ArgumentNullException.ThrowIfNull(expiresAt);
-        return new(StateIndex.Of(IndexName, expiresAt, isUnique: false, ignoreCase: false, version: 0, selectorText: "", Checked));
+        var leastValue = IndexValues.Encode(Earliest);
+        return new(StateIndex.Of(IndexName, expiresAt, isUnique: false, ignoreCase: false, version: 0, "", Evaluate, leastValue));
+
+        object? Evaluate(TState state)
+        {
+            try
+            {
+                return Checked(expiresAt(state));
+            }
+            catch (ArgumentOutOfRangeException exception) when (IsOverflow(exception))
+            {
+                return null;
+            }
+        }
     }
 
     /// <summary>Returns null if the state does not expire, or is of another type.</summary>
@@ -28,11 +45,16 @@ internal sealed record StateExpiry(StateIndex Index)
         }
     }
 
-    // A time that was never set is in the first year, in any time zone.
+    // Date arithmetic has left the calendar, so the time is either not set or never reached.
+    private static bool IsOverflow(ArgumentOutOfRangeException exception) =>
+        new StackTrace(exception).GetFrames().Select(static frame => frame.GetMethod()?.DeclaringType)
+            .Any(static type => type == typeof(DateTime) || type == typeof(DateTimeOffset));
+
     private static object? Checked<TTime>(TTime time) => time switch
     {
-        DateTimeOffset { Year: > 1 } offset => offset,
-        DateTime { Year: 1 or 9999 } => null,
+        DateTimeOffset offset when offset.UtcDateTime >= Earliest => offset,
+        DateTime { Year: 9999 } => null,
+        DateTime unset when (unset.Kind == DateTimeKind.Local ? unset.ToUniversalTime() : unset) < Earliest => null,
         DateTime { Kind: DateTimeKind.Unspecified } => throw new ArgumentException(
             "Its time is neither in UTC nor local, so it could expire hours early. Use DateTime.SpecifyKind, or a DateTimeOffset."),
         DateTime known => new DateTimeOffset(known.ToUniversalTime()),

@@ -19,11 +19,11 @@ public static class GranaryIndexExtensions
     /// <param name="name">The name by which queries refer to the index.</param>
     /// <param name="selector">
     /// Returns a string, number, date, time, Guid, enum, Boolean, byte array or ID, a tuple of them, or a collection of such values.
-    /// Null is not indexed. It must depend only on the state. A change of its code, or of a method that it calls, builds a new index.
+    /// Null is not indexed. It must depend only on the state. A release that changes its results builds a new index.
     /// </param>
     /// <param name="unique">Whether a write that claims another state's value fails with <see cref="UniqueIndexException"/>.</param>
-    /// <param name="version">Raise it to rebuild the index after a change that no code shows, as in a lookup table.</param>
-    /// <param name="selectorText">The compiler supplies it.</param>
+    /// <param name="version">Raise it to rebuild the index after a change without a new build, as of a configured table.</param>
+    /// <param name="selectorText">The compiler supplies it. It identifies a selector that is compiled at run time.</param>
     /// <param name="ignoreCase">Whether strings that differ only in case are one value.</param>
     /// <exception cref="OrleansConfigurationException">No index takes the selector's results.</exception>
     public static ISiloBuilder AddGranaryIndex<TState>(
@@ -41,7 +41,7 @@ public static class GranaryIndexExtensions
     /// <summary>Clears each state of a type, and of its subtypes, at its time by the silo's <see cref="TimeProvider"/>.</summary>
     /// <remarks>The time is that of the stored state. It is also the index <c>expiry</c>, so it covers the states of any writer.</remarks>
     /// <param name="silo">The silo.</param>
-    /// <param name="expiresAt">Returns the time, which must depend only on the state. With null or the default, it stays.</param>
+    /// <param name="expiresAt">Returns the time, which must depend only on the state. With null or a time before 2000, it stays.</param>
     /// <exception cref="OrleansConfigurationException">The function reads the clock.</exception>
     public static ISiloBuilder AddGranaryExpiry<TState>(this ISiloBuilder silo, Func<TState, DateTimeOffset?> expiresAt) =>
         AddExpiry(silo, StateExpiry.Of(expiresAt));
@@ -73,7 +73,7 @@ public static class GranaryIndexExtensions
         if (declared.Count == 0)
         {
             services.AddSingleton<StateContents>().AddSingleton<StateFollower>().AddSingleton<IndexEntries>().AddSingleton<IndexReader>();
-            services.AddSingleton<IndexDefinitions>().AddSingleton<ReleasedIndexes>().AddSingleton<CoveredStates>();
+            services.AddSingleton<IndexDefinitions>().AddSingleton<EntryFollower>().AddSingleton<CoveredStates>();
             services.AddSingleton<IndexWriter>().AddSingleton<IndexMaintenance>().AddSingleton<IndexSources>();
             services.AddHealthChecks().AddCheck<IndexHealthCheck>(IndexHealthCheck.Name);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => provider.GetService<StoredStates>() is not null

@@ -5,17 +5,28 @@ namespace Granary.Orleans.Indexes;
 /// <summary>What a silo has seen of the writes that did not maintain one index. It is thread-safe.</summary>
 /// <remarks>
 /// Such a write makes the entries of the values that it adds or removes <em>suspect</em>. A suspect entry may be missing or outdated from
-/// that write's revision until the one at which it is repaired. All other entries are exact.
+/// that write's revision until the one at which it is repaired. So does the deletion of an entry. All other entries
+/// are exact. A write by another build of the application is <em>unverified</em> until an <see cref="IndexCheck"/> has compared it.
 /// </remarks>
 internal sealed class ForeignChanges(TimeProvider time)
 {
+    // With more suspects, the followers wait for their repair, and queries wait for the followers.
+    private const int MaxPending = 20_000;
+
+    // A scan replaces the unverified writes beyond this number. A forgotten mark only makes the deletions of its txn suspect.
+    private const int MaxRemembered = 50_000;
+
     // Longer than most reads take. One that is slower is repeated.
     private static readonly TimeSpan KeepTime = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _gate = new();
     private readonly List<Suspect> _suspects = [];
-    private readonly Dictionary<Bytes, (long Revision, string Reason)> _rejected = [];
+    private readonly Dictionary<Bytes, (long Revision, RejectedState State)> _rejected = [];
+    private readonly Queue<(long Revision, EntryWriter Writer)> _marks = [];
+    private readonly HashSet<UnverifiedWrite> _unverified = [];
     private bool _needsCheck;
+    private long _verifiedFrom;
+    private long _entriesRevision;
     private long _from = long.MaxValue;
 
     // Reads before this revision may have needed what has been removed.
@@ -24,12 +35,20 @@ internal sealed class ForeignChanges(TimeProvider time)
     /// <summary>All foreign writes after this revision are known, as far as the follower has come.</summary>
     public long From => Interlocked.Read(ref _from);
 
-    public int PendingCount => Locked(() => _suspects.Count(static suspect => suspect.IsPending));
+    /// <summary>The same for the writes of other builds.</summary>
+    public long VerifiedFrom => Locked(() => Math.Max(_from, _verifiedFrom));
+
+    /// <summary>The revision that the <see cref="EntryFollower"/> has reached.</summary>
+    public long EntriesRevision { get => Volatile.Read(ref _entriesRevision); set => Volatile.Write(ref _entriesRevision, value); }
+
+    /// <summary>Why its watch does not advance; null if it does.</summary>
+    public string? EntriesFailure { get; set; }
+
+    public bool HasTooManyPending => Locked(() => _suspects.Count(static suspect => suspect.IsPending) > MaxPending);
+
+    public UnverifiedWrite[] Unverified => Locked(() => _unverified.ToArray());
 
     public bool HasRejected => Locked(() => _rejected.Count > 0);
-
-    /// <summary>Why the index cannot take a state that a foreign writer has stored; null if there is no such state.</summary>
-    public string? Rejection => Locked(() => _rejected.Count > 0 ? _rejected.First().Value.Reason : null);
 
     /// <summary>Why this silo's last attempt to complete or repair the index has failed; null if it has not.</summary>
     public string? Failure { get; set; }
@@ -40,14 +59,17 @@ internal sealed class ForeignChanges(TimeProvider time)
     /// <summary>Whether a check has been requested since the last call.</summary>
     public bool TakeCheck() => Interlocked.Exchange(ref _needsCheck, false);
 
-    /// <summary>Forgets everything, because the follower starts again after a revision.</summary>
+    /// <summary>Forgets the writes of states, because the follower starts again after a revision.</summary>
     public void Restart(long revision)
     {
         lock (_gate)
         {
-            _suspects.Clear();
+            // Nothing would report a deleted entry again.
+            _suspects.RemoveAll(static one => !one.IsPending);
             _rejected.Clear();
-            (_from, _forgotten, _needsCheck) = (revision, revision, true);
+            _marks.Clear();
+            _unverified.Clear();
+            (_from, _forgotten, _verifiedFrom, _needsCheck) = (revision, revision, 0, true);
         }
     }
 
@@ -66,14 +88,14 @@ internal sealed class ForeignChanges(TimeProvider time)
         }
     }
 
-    /// <summary>Records any write of a state, with the reason if the index cannot take it.</summary>
-    public void SetRejection(Bytes state, long revision, string? reason)
+    /// <summary>Records any write of a state, with a rejection if the index cannot take it.</summary>
+    public void SetRejection(Bytes state, long revision, RejectedState? rejection)
     {
         lock (_gate)
         {
-            if (reason is not null)
+            if (rejection is not null)
             {
-                _rejected[state] = (_rejected.TryGetValue(state, out var earlier) ? earlier.Revision : revision, reason);
+                _rejected[state] = (_rejected.TryGetValue(state, out var earlier) ? earlier.Revision : revision, rejection);
             }
             else if (_rejected.Remove(state))
             {
@@ -82,7 +104,74 @@ internal sealed class ForeignChanges(TimeProvider time)
         }
     }
 
-    public bool IsRejected(Bytes state) => Locked(() => _rejected.ContainsKey(state));
+    /// <summary>Why the index cannot take a state that a foreign writer has stored; null if there is no such state.</summary>
+    /// <param name="corrected">The state that a write corrects. Only another one that is unreadable then counts.</param>
+    public string? RejectionFor(Bytes? corrected)
+    {
+        lock (_gate)
+        {
+            foreach (var (_, state) in _rejected.Values)
+            {
+                if (corrected is not { } own || state.Prevents(own))
+                {
+                    return state.Reason;
+                }
+            }
+
+            return null;
+        }
+    }
+
+    /// <summary>Records a txn that has maintained the index.</summary>
+    public void AddMark(long revision, EntryWriter writer)
+    {
+        lock (_gate)
+        {
+            _marks.Enqueue((revision, writer));
+            if (_marks.Count > MaxRemembered)
+            {
+                _marks.Dequeue();
+            }
+        }
+    }
+
+    /// <summary>Returns who has made a revision that the follower has passed, and forgets the earlier ones.</summary>
+    public EntryWriter WriterOf(long revision)
+    {
+        lock (_gate)
+        {
+            while (_marks.TryPeek(out var earlier) && earlier.Revision < revision)
+            {
+                _marks.Dequeue();
+            }
+
+            return _marks.TryPeek(out var mark) && mark.Revision == revision ? mark.Writer : EntryWriter.Unmarked;
+        }
+    }
+
+    public void AddUnverified(UnverifiedWrite write)
+    {
+        lock (_gate)
+        {
+            _unverified.Add(write);
+            if (_unverified.Count > MaxRemembered)
+            {
+                _verifiedFrom = _unverified.Max(static one => one.Revision);
+                _unverified.Clear();
+            }
+        }
+    }
+
+    public void MarkVerified(UnverifiedWrite[] writes)
+    {
+        lock (_gate)
+        {
+            _unverified.ExceptWith(writes);
+        }
+    }
+
+    /// <summary>Returns the latest revision up to a settled one without an unverified write.</summary>
+    public long Verified(long settled) => Locked(() => _unverified.Select(static one => one.Revision - 1).Append(settled).Min());
 
     /// <summary>Returns the entries in a range that are suspect at a revision; null if that is no longer known.</summary>
     public Bytes[]? SuspectsAt(long revision, KeyRange range)
@@ -149,3 +238,17 @@ internal sealed class ForeignChanges(TimeProvider time)
         public bool IsPending => RepairedAt == long.MaxValue;
     }
 }
+
+/// <summary>Who has changed the entries in one txn.</summary>
+internal enum EntryWriter
+{
+    /// <summary>A clear, a repair, or another program.</summary>
+    Unmarked,
+    ThisBuild,
+    OtherBuild,
+}
+
+/// <param name="State">The key of a state that another build has written.</param>
+/// <param name="Value">The encoded value of an entry that it has put or deleted; null for the write of the state itself.</param>
+/// <param name="Revision">The revision of the write.</param>
+internal readonly record struct UnverifiedWrite(Bytes State, string? Value, long Revision);

@@ -9,7 +9,8 @@ namespace Granary.Orleans.Indexes;
 /// <summary>Makes entries agree with their states, and finds the states that have a unique value.</summary>
 /// <remarks>Each repair is conditional on the state's mod revision, so any number of silos can make it, at any time.</remarks>
 internal sealed partial class IndexEntries(
-    IGranaryClient client, IndexKeys keys, StoredStates states, StateContents contents, ILogger<IndexEntries> logger)
+    IGranaryClient client, IndexKeys keys, StoredStates states, StateContents contents, IndexDefinitions definitions,
+    ILogger<IndexEntries> logger)
 {
     private const int MaxListed = 100;
 
@@ -51,7 +52,7 @@ internal sealed partial class IndexEntries(
     /// <param name="cancellationToken">A token that cancels the search.</param>
     public async Task<GrainId?> FindOtherHolder(StateIndex index, string value, Bytes own, CancellationToken cancellationToken)
     {
-        var listed = await client.RangeAsync(KeyRange.Prefix(keys.Entries(index, value)), First, cancellationToken);
+        var listed = await client.RangeAsync(KeyRange.Prefix(index.Folder.Entries(value)), First, cancellationToken);
         foreach (var key in listed.KeyValues.Select(entry => keys.Parse(index, entry.Key).State))
         {
             var state = await ReadValues(index, key, cancellationToken);
@@ -84,7 +85,7 @@ internal sealed partial class IndexEntries(
     public async Task<List<string>> Duplicates(StateIndex index, CancellationToken cancellationToken)
     {
         List<string> duplicates = [];
-        var prefix = keys.Duplicates(index);
+        var prefix = index.Folder.Duplicates;
         for (var hasMore = index.IsUnique; hasMore && duplicates is [];)
         {
             var listed = await client.RangeAsync(KeyRange.Prefix(prefix), First, cancellationToken);
@@ -97,7 +98,7 @@ internal sealed partial class IndexEntries(
         async Task<string?> Check(KeyValue recorded)
         {
             var value = recorded.Key.ToString()[prefix.Length..];
-            var listed = await client.RangeAsync(KeyRange.Prefix(keys.Entries(index, value)), First, cancellationToken);
+            var listed = await client.RangeAsync(KeyRange.Prefix(index.Folder.Entries(value)), First, cancellationToken);
             List<object> held = [];
             foreach (var entry in listed.KeyValues.TakeWhile(_ => held.Count < 2))
             {
@@ -117,11 +118,12 @@ internal sealed partial class IndexEntries(
     [LoggerMessage(3, LogLevel.Warning, "{Grain} and {Other} have the same value in the unique {Index}. Change one of them.")]
     private static partial void LogDuplicate(ILogger logger, GrainId grain, GrainId other, StateIndex index);
 
-    // Returns null if the state has changed. It reads first, because a full store rejects even a put that would not run.
+    // Returns null if the state or the folder has changed. It reads first, because a full store rejects even a put that would not run.
     private async Task<long?> TryRepair(
         StateIndex index, Bytes key, StateValues state, string[] values, bool mayExist, CancellationToken cancellationToken)
     {
-        var entries = Array.ConvertAll(values, value => keys.Entry(index, value, key));
+        var folder = index.Folder;
+        var entries = Array.ConvertAll(values, value => folder.Entry(value, key));
         var unique = Array.FindAll(values, value => index.IsExclusive(value) && state.Values.ContainsKey(value));
         var result = mayExist ? await Run(entries.Select(static entry => Op.Range(entry, Count))) : null;
         var corrections = values.Index()
@@ -131,6 +133,11 @@ internal sealed partial class IndexEntries(
         result = result is null || (result.HasSucceeded && corrections.Count > 0) ? await Run(corrections) : result;
         if (!result.HasSucceeded)
         {
+            if (result.Results[0].Range!.Count > 0)
+            {
+                await definitions.Move(index, folder, cancellationToken);
+            }
+
             return null;
         }
 
@@ -145,22 +152,27 @@ internal sealed partial class IndexEntries(
 
         Task<TxnResult> Run(IEnumerable<Operation> operations)
         {
-            var claims = Array.ConvertAll(unique, value => keys.Entries(index, value));
+            var claims = Array.ConvertAll(unique, folder.Entries);
             Operation[] all = [.. operations, .. claims.Select(static claim => Op.Range(KeyRange.Prefix(claim), Count))];
-            var write = new StoreWrite(key, 3 * entries.Sum(static entry => entry.Length), all);
-            return _batcher.Write(write with { If = [When.ModRevision(key) == state.ModRevision], Claims = claims }, cancellationToken);
+            var write = new StoreWrite(key, 3 * entries.Sum(static entry => entry.Length), all)
+            {
+                If = [When.ModRevision(key) == state.ModRevision, folder.Fence],
+                Else = [Op.Range(folder.Departure, Count)],
+                Claims = claims,
+            };
+            return _batcher.Write(write, cancellationToken);
         }
     }
 
     private async Task RecordDuplicate(StateIndex index, string value, Bytes key, CancellationToken cancellationToken)
     {
-        var listed = await client.RangeAsync(KeyRange.Prefix(keys.Entries(index, value)), First, cancellationToken);
+        var listed = await client.RangeAsync(KeyRange.Prefix(index.Folder.Entries(value)), First, cancellationToken);
         foreach (var other in listed.KeyValues.Select(entry => keys.Parse(index, entry.Key).State).Where(other => other != key))
         {
             if (await ValueOf(index, value, other, cancellationToken) is not null)
             {
                 var recorded = new PutOptions { ReturnPrevious = true };
-                if ((await client.PutAsync(keys.Duplicates(index) + value, default, recorded, cancellationToken)).Previous is null)
+                if ((await client.PutAsync(index.Folder.Duplicates + value, default, recorded, cancellationToken)).Previous is null)
                 {
                     LogDuplicate(logger, states.Parse(key)!.Grain, states.Parse(other)!.Grain, index);
                 }

@@ -16,12 +16,13 @@ namespace Granary.Orleans.Indexes;
 /// <item>Each silo follows all changes after the record. An unmarked one makes entries suspect until they are repaired.</item>
 /// <item>A query or a claim waits for the follower, and checks the suspects against their states.</item>
 /// <item>The record advances only over changes that a follower has seen and repaired. After a gap, an <see cref="IndexPass"/> scans.</item>
+/// <item>An <see cref="EntryFollower"/> finds deleted entries, and an <see cref="IndexCheck"/> verifies those of other builds.</item>
 /// </list>
 /// The membership table cannot show that all writers have an index, because a writer need not be a member.
 /// </remarks>
 internal sealed partial class IndexMaintenance(
-    IEnumerable<StateIndex> indexes, IGranaryClient client, IndexKeys keys, StateFollower follower, IndexEntries entries,
-    IndexDefinitions definitions, IndexReader reader, IServiceProvider services, ILogger<IndexMaintenance> logger)
+    IEnumerable<StateIndex> indexes, IGranaryClient client, IndexKeys keys, StateFollower follower, EntryFollower entryFollower,
+    IndexEntries entries, IndexDefinitions definitions, IndexReader reader, IServiceProvider services, ILogger<IndexMaintenance> logger)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private const int ConcurrentRepairs = 64;
@@ -37,15 +38,18 @@ internal sealed partial class IndexMaintenance(
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly MessageThrottle _failures = new(TimeProvider.System, TimeSpan.FromMinutes(1));
+    private readonly TaskCompletionSource _active = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task? _running;
 
     public void Participate(ISiloLifecycle observer)
     {
-        // Before this silo's row, which silos of 9241692d compare with its declaration.
         observer.Subscribe(nameof(IndexDefinitions), ServiceLifecycleStage.RuntimeGrainServices + 1, Choose);
 
         // Grains are activated after this stage, and deactivated before it stops.
         observer.Subscribe(nameof(IndexMaintenance), ServiceLifecycleStage.ApplicationServices - 1, Start, Stop);
+
+        // A check would compete with the start for the CPU.
+        observer.Subscribe(nameof(IndexCheck), ServiceLifecycleStage.Active, _ => Task.FromResult(_active.TrySetResult()));
     }
 
     public void Dispose() => _stopping.Cancel();
@@ -56,38 +60,46 @@ internal sealed partial class IndexMaintenance(
     [LoggerMessage(2, LogLevel.Information, "The silo waits for the {Index}, which {Obstacle}")]
     private static partial void LogWaiting(ILogger logger, StateIndex index, string obstacle);
 
-    private Task Choose(CancellationToken cancellationToken)
+    private async Task Choose(CancellationToken cancellationToken)
     {
-        return Retry(ChooseAll, cancellationToken);
-
-        async Task<IndexRecord[]> ChooseAll()
+        foreach (var (index, (folder, record)) in indexes.Zip(await Task.WhenAll(indexes.Select(ChooseFolder))))
         {
-            var records = await Task.WhenAll(indexes.Select(index => definitions.Choose(index, cancellationToken)));
-            await services.GetRequiredService<ReleasedIndexes>().Declare(indexes, cancellationToken);
-            return records;
+            // The entries that were deleted while no silo ran are in the history after the record.
+            long[] known = [record.Revision, record.PassRevision, record.ModRevision];
+            index.Changes.EntriesRevision = known.First(static revision => revision > 0);
+            index.Folder = folder;
         }
+
+        follower.SetMark(indexes.Select(static index => index.Folder));
+
+        Task<(IndexFolder, IndexRecord)> ChooseFolder(StateIndex index) =>
+            Retry(() => definitions.Choose(index, cancellationToken), cancellationToken);
     }
 
     private async Task Start(CancellationToken cancellationToken)
     {
         await Retry(() => follower.Restart(compacted: 0, cancellationToken), cancellationToken);
         var stopping = _stopping.Token;
-        _running = Task.Run(
-            () => Task.WhenAll([follower.Run(stopping), .. indexes.Select(Maintain), .. indexes.Select(index => Repeat(index, Repair))]),
-            CancellationToken.None);
+        _running = Task.Run(() => Task.WhenAll([follower.Run(stopping), .. indexes.Select(Maintain)]), CancellationToken.None);
         await Task.WhenAll(indexes.Select(index => Retry(() => AwaitBuilt(index, cancellationToken), cancellationToken)));
     }
 
     private Task<T> Retry<T>(Func<Task<T>> step, CancellationToken cancellationToken) =>
         Task.Run(() => StartRetries.Run(step, StartRetries.IsOutageOrShortage, logger, cancellationToken), cancellationToken);
 
-    // The silo joins only when it responds to queries, so that a deployment refuses none. A first build does not delay it.
+    // The silo joins only when it responds to queries, so that a deployment refuses none. A full build does not delay it.
     private async Task<bool> AwaitBuilt(StateIndex index, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
         var progress = new MessageThrottle(TimeProvider.System, AdvanceInterval);
-        while (await reader.Inspect(index, cancellationToken) is ({ IsBuilt: true }, { } obstacle, IsBlocked: false))
+        while (await reader.Inspect(index, cancellationToken) is ({ IsBuilt: true, Revision: > 0 }, var obstacle, IsBlocked: false))
         {
+            if (obstacle is null)
+            {
+                await AwaitDeletedEntries(index, cancellationToken);
+                break;
+            }
+
             if (Stopwatch.GetElapsedTime(start) > StopTimeout && progress.TryPass())
             {
                 LogWaiting(logger, index, obstacle);
@@ -97,6 +109,19 @@ internal sealed partial class IndexMaintenance(
         }
 
         return true;
+    }
+
+    private async Task AwaitDeletedEntries(StateIndex index, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await entryFollower.CatchUp(index, cancellationToken);
+        }
+        catch (Exception exception) when (exception is IndexNotReadyException or GranaryException { Reason: FailureReason.StoreFull })
+        {
+            // The silo must start, so that the application can free the store. The follower goes on in the background.
+            LogFailed(logger, index, exception.Message, suppressed: "");
+        }
     }
 
     private async Task Stop(CancellationToken cancellationToken)
@@ -120,51 +145,92 @@ internal sealed partial class IndexMaintenance(
     {
         var advances = new MessageThrottle(TimeProvider.System, AdvanceInterval);
         var cleanups = new MessageThrottle(TimeProvider.System, IdleInterval);
-        var isComplete = false;
-        return Repeat(index, async (_, cancellationToken) =>
+        var coverage = Coverage.NeedsPass;
+        var needsCheck = false;
+        return Task.WhenAll(
+            Repeat(index, entryFollower.Follow), Repeat(index, Repair), Repeat(index, Advance), Repeat(index, Verify),
+            Repeat(index, Check));
+
+        async Task Advance(StateIndex index, CancellationToken cancellationToken)
         {
-            if (!index.Changes.TakeCheck() && isComplete && !advances.TryPass())
+            if (!index.Changes.TakeCheck() && coverage != Coverage.NeedsPass && !advances.TryPass())
             {
                 return;
             }
 
-            isComplete = false;
-            if (!await TryAdvance(index, AdvanceInterval, cancellationToken))
+            coverage = Coverage.NeedsPass;
+            coverage = await TryAdvance(index, AdvanceInterval, cancellationToken);
+            if (coverage == Coverage.NeedsPass)
             {
-                await ActivatorUtilities.CreateInstance<IndexPass>(services, index).Run(cancellationToken);
+                await Create<IndexPass>(index).Run(cancellationToken);
                 return;
             }
 
-            (isComplete, index.WasBuilt, index.Changes.Failure) = (true, true, null);
+            (needsCheck, index.Changes.Failure) = (coverage == Coverage.NeedsCheck, null);
             if (cleanups.TryPass())
             {
                 await entries.Duplicates(index, cancellationToken);
                 await definitions.DeleteUnused(index, cancellationToken);
             }
-        });
-    }
+        }
 
-    // Returns false if the index needs a pass. All silos advance the record, so each skips one that is recent.
-    private async Task<bool> TryAdvance(StateIndex index, TimeSpan minAge, CancellationToken cancellationToken)
-    {
-        var read = await client.RangeAsync(keys.Record(index), cancellationToken: cancellationToken);
-        var record = IndexRecord.Of(read.KeyValues.SingleOrDefault());
-        var age = (DateTimeOffset.UtcNow - record.UsedAt).Duration();
-        var hasChanges = follower.LastChange > record.Revision || minAge == TimeSpan.Zero;
-        if (record.Revision >= index.Changes.From && age >= (hasChanges ? minAge : IdleInterval))
+        async Task Verify(StateIndex index, CancellationToken cancellationToken)
         {
-            await follower.Reach(read.Revision, isMarked: false, cancellationToken);
-            var settled = index.Changes.Settled(follower.Revision);
-
-            // A gap may have opened meanwhile.
-            if (record.Revision >= index.Changes.From)
+            if (coverage != Coverage.NeedsPass && index.Changes.Unverified is [_, ..] writes)
             {
-                var advanced = record.WithoutPass() with { Revision = Math.Max(record.Revision, settled), IsBuilt = true };
-                await advanced.TrySave(client, keys.Record(index), index, cancellationToken);
+                await Create<IndexCheck>(index).Verify(writes, cancellationToken);
             }
         }
 
-        return record.Revision >= index.Changes.From;
+        async Task Check(StateIndex index, CancellationToken cancellationToken)
+        {
+            await _active.Task.WaitAsync(cancellationToken);
+            if (Interlocked.Exchange(ref needsCheck, false))
+            {
+                await Create<IndexCheck>(index).Run(cancellationToken);
+            }
+        }
+    }
+
+    private T Create<T>(StateIndex index) => ActivatorUtilities.CreateInstance<T>(services, index, index.Folder);
+
+    // All silos advance the records, so each skips those that are recent.
+    private async Task<Coverage> TryAdvance(StateIndex index, TimeSpan minAge, CancellationToken cancellationToken)
+    {
+        var (folder, changes) = (index.Folder, index.Changes);
+        var (record, check, _) = await IndexRecord.Read(client, folder, cancellationToken);
+        var coverage = CoverageNow();
+        if (coverage != Coverage.NeedsPass && (IsDue(record) || (coverage == Coverage.Complete && IsDue(check))))
+        {
+            var settled = await entryFollower.CatchUp(index, cancellationToken);
+            var verified = check.WithoutPass() with { Revision = Math.Max(check.Revision, changes.Verified(settled)) };
+
+            // A gap may have opened meanwhile.
+            coverage = CoverageNow();
+            if (coverage != Coverage.NeedsPass)
+            {
+                var advanced = record.WithoutPass() with { Revision = Math.Max(record.Revision, settled), IsBuilt = true };
+                await advanced.TrySave(client, index, folder, cancellationToken, coverage == Coverage.Complete ? verified : null);
+            }
+        }
+
+        return coverage;
+
+        Coverage CoverageNow()
+        {
+            if (record.Revision < changes.From)
+            {
+                return Coverage.NeedsPass;
+            }
+
+            return check.Revision < changes.VerifiedFrom ? Coverage.NeedsCheck : Coverage.Complete;
+        }
+
+        bool IsDue(IndexRecord stored)
+        {
+            var hasChanges = follower.LastChange > stored.Revision || minAge == TimeSpan.Zero;
+            return (DateTimeOffset.UtcNow - stored.UsedAt).Duration() >= (hasChanges ? minAge : IdleInterval);
+        }
     }
 
     private Task Repair(StateIndex index, CancellationToken cancellationToken)
@@ -201,5 +267,14 @@ internal sealed partial class IndexMaintenance(
                 }
             }
         }
+    }
+
+    private enum Coverage
+    {
+        NeedsPass,
+
+        /// <summary>The index responds, but has entries that this build has not compared.</summary>
+        NeedsCheck,
+        Complete,
     }
 }

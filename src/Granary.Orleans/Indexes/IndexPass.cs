@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Storage;
@@ -8,44 +9,26 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Indexes;
 
 /// <summary>Repairs the entries of all states that are newer than an index's record, when no follower has seen their changes.</summary>
-/// <remarks>It scans the entries, and then the states. The record has its position, so it resumes.</remarks>
+/// <remarks>
+/// The record has its position, so it resumes. It continues after a state that the index cannot take, but ends only when all such states
+/// have been corrected.
+/// </remarks>
 internal sealed partial class IndexPass(
-    StateIndex index, IEnumerable<StateIndex> all, IGranaryClient client, IndexKeys keys, IndexEntries entries, StoredStates states,
-    StateContents contents, CoveredStates covered, StateFollower follower, ILogger<IndexPass> logger)
+    StateIndex index, IndexFolder folder, IEnumerable<StateIndex> all, IGranaryClient client, IndexKeys keys, IndexEntries entries,
+    StoredStates states, StateContents contents, CoveredStates covered, EntryFollower follower, ILogger<IndexPass> logger)
 {
-    private const int PageSize = 2000;
+    // The record lists this many. If there are more, the pass searches again when half of those are corrected.
+    private const int MaxRejected = 32;
 
-    private static readonly RangeOptions KeysOnly = new() { KeysOnly = true };
-    private static readonly TimeSpan LockTime = TimeSpan.FromSeconds(10);
-
-    private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
-    private readonly ReadWindow _window = new();
+    private readonly IndexScan _scan = new(index, folder, client, keys, covered);
+    private readonly ConcurrentQueue<RejectedState> _rejected = new();
+    private bool _mayHaveEntries;
 
     public static string Remedy(GrainId grain, string error) => $"Change or clear the state of {grain}, or change the index. {error}";
 
     /// <summary>Returns when a pass has ended or none is needed, or if another silo is at work.</summary>
-    public async Task Run(CancellationToken cancellationToken)
-    {
-        // The lock only saves work, because each write of the record is conditional. A full store grants no lease.
-        IAsyncDisposable? held = null;
-        try
-        {
-            held = await client.TryLockAsync(keys.BuildLock(index), LockTime, cancellationToken);
-            if (held is null)
-            {
-                return;
-            }
-        }
-        catch (GranaryException exception) when (exception.Reason == FailureReason.StoreFull)
-        {
-            // The pass runs without the lock.
-        }
-
-        await using (held)
-        {
-            await Scan(cancellationToken);
-        }
-    }
+    /// <exception cref="InvalidOperationException">All other states are indexed, but some need a correction.</exception>
+    public Task Run(CancellationToken cancellationToken) => _scan.RunLocked(folder.Lock, () => Scan(cancellationToken), cancellationToken);
 
     [LoggerMessage(1, LogLevel.Information, "{Action} the {Index}: {Count} states so far.")]
     private static partial void LogProgress(ILogger logger, string action, StateIndex index, long count);
@@ -55,77 +38,113 @@ internal sealed partial class IndexPass(
 
     private async Task Scan(CancellationToken cancellationToken)
     {
-        var read = await client.RangeAsync(keys.Record(index), cancellationToken: cancellationToken);
-        IndexRecord? record = IndexRecord.Of(read.KeyValues.SingleOrDefault());
+        var (record, check, revision) = await IndexRecord.Read(client, folder, cancellationToken);
         if (record.Revision >= index.Changes.From)
         {
             return;
         }
 
         var wasBuilt = record.IsBuilt;
+        _mayHaveEntries = wasBuilt || record.Error is not null;
+
+        // A pass that waits for a correction must not hold up the changes that this silo has missed since.
+        var isNew = record.PassRevision == 0 || (record.IsScanned && record.PassRevision < index.Changes.From);
+        if (isNew)
+        {
+            record = record.WithoutPass() with { PassRevision = revision, IndexedStates = 0 };
+        }
+
+        // What this build computes needs no check.
+        var replacesCheck = isNew && check.Revision >= record.Revision;
         var progress = new MessageThrottle(TimeProvider.System, TimeSpan.FromSeconds(10));
-        record = record.PassRevision > 0 ? record : record with { PassRevision = read.Revision, NextKey = null, IndexedStates = 0 };
-
-        // The record is stored before the first entry, so that a drop of the index makes the next write of the record fail.
-        while ((record = await record.TrySave(client, keys.Record(index), index, cancellationToken)) is { PassRevision: > 0 })
+        var isEnded = false;
+        while (!isEnded)
         {
-            if ((!wasBuilt || record.IndexedStates > 0) && progress.TryPass())
+            // The record is stored before the first entry, so that a drop of the index makes the next write of the record fail.
+            if (await record.TrySave(client, index, folder, cancellationToken) is not { } saved)
             {
-                LogProgress(logger, wasBuilt ? "Checking" : "Building", index, record.IndexedStates);
+                return;
             }
 
-            var isAtStates = record.NextKey is { } next && next.AsSpan().StartsWith(keys.States.Span);
-            record = await (isAtStates ? ScanStates(record, cancellationToken) : ScanEntries(record, cancellationToken));
+            if (!saved.IsScanned && (!wasBuilt || saved.IndexedStates > 0) && progress.TryPass())
+            {
+                LogProgress(logger, wasBuilt ? "Checking" : "Building", index, saved.IndexedStates);
+            }
+
+            (record, isEnded) = saved.IsScanned ? await Review(saved, cancellationToken) : await ScanPage(saved, cancellationToken);
         }
 
-        if (!wasBuilt && record is { IsBuilt: true })
+        record = await Finish(record, cancellationToken);
+        var verified = check.WithoutPass() with { Revision = index.Changes.Verified(record.Revision) };
+        var finished = await record.TrySave(client, index, folder, cancellationToken, replacesCheck ? verified : null);
+        if (!wasBuilt && finished is { IsBuilt: true })
         {
-            LogBuilt(logger, index, record.IndexedStates);
+            LogBuilt(logger, index, finished.IndexedStates);
         }
     }
 
-    private async Task<IndexRecord> ScanEntries(IndexRecord record, CancellationToken cancellationToken)
+    private async Task<(IndexRecord Record, bool IsEnded)> ScanPage(IndexRecord record, CancellationToken cancellationToken)
     {
-        var range = KeyRange.Prefix(keys.Entries(index, ""));
-        range = KeyRange.Between(record.NextKey ?? range.Key, range.End);
-        var page = await client.RangeAsync(range, KeysOnly with { Limit = PageSize, OmitsCount = true }, cancellationToken);
-        var byState = page.KeyValues.Select(entry => keys.Parse(index, entry.Key))
-            .GroupBy(static one => one.State, static one => one.Value);
-        var outdated = await Task.WhenAll(byState.Select(async state =>
+        _rejected.Clear();
+        var position = record.ResumeKey ?? record.NextKey;
+        var (next, count) = await _scan.VisitPage(
+            position, record.Revision, (state, values) => Repair(state, values, cancellationToken), cancellationToken);
+        record = WithRejected(record, [.. record.Rejected, .. _rejected]) with { IndexedStates = record.IndexedStates + count };
+        if (record.Rejected is [])
         {
-            var read = await _batcher.Write(new StoreWrite(state.Key, 0, Op.Range(state.Key, KeysOnly)), cancellationToken);
-            return read.Results[0].Range!.KeyValues is [var stored] && stored.ModRevision <= record.Revision ? null : state;
-        }));
-        await InWindows([.. outdated.OfType<IGrouping<Bytes, string>>()], async state =>
-            (await entries.Repair(index, state.Key, [.. state], cancellationToken)).State);
-        return record with { NextKey = (page.HasMore ? page.KeyValues[^1].Key.Successor() : keys.States).ToArray() };
-    }
-
-    private async Task<IndexRecord> ScanStates(IndexRecord record, CancellationToken cancellationToken)
-    {
-        var range = KeyRange.Between(record.NextKey!, KeyRange.Prefix(keys.States).End);
-        var (listed, next) = await covered.List(index, range, cancellationToken);
-        var changed = listed.FindAll(state => state.ModRevision > record.Revision);
-        IndexRecord? blocked = null;
-        await InWindows(changed, async listed =>
-        {
-            var (state, _) = await entries.Repair(index, listed.Key, record.IsBuilt ? [] : null, cancellationToken);
-            if ((state.Error ?? await ExcessOf(listed.Key, state, cancellationToken)) is { } reason)
-            {
-                blocked = record with { Error = Remedy(states.Parse(listed.Key)!.Grain, reason), BlockingState = listed.Key.ToArray() };
-            }
-
-            return state;
-        });
-        if (blocked is not null)
-        {
-            await blocked.TrySave(client, keys.Record(index), index, cancellationToken);
-            throw new InvalidOperationException(blocked.Error);
+            return (record with { NextKey = next }, IsEnded: next is null);
         }
 
-        var indexed = record.IndexedStates + changed.Count;
-        record = record with { NextKey = next?.ToArray(), IndexedStates = indexed, Error = null, BlockingState = null };
-        return next is null ? await Finish(record, cancellationToken) : record;
+        return (record with { ResumeKey = next, IsScanned = next is null }, IsEnded: false);
+    }
+
+    private async Task<(IndexRecord Record, bool IsEnded)> Review(IndexRecord record, CancellationToken cancellationToken)
+    {
+        _rejected.Clear();
+        _mayHaveEntries = true;
+        await _scan.InWindows([.. record.Rejected], state => Repair(state.Key, values: null, cancellationToken));
+        if (record.HasMoreRejected && _rejected.Count < MaxRejected / 2)
+        {
+            return (WithRejected(record with { IsScanned = false, HasMoreRejected = false }, []), IsEnded: false);
+        }
+
+        if (_rejected.IsEmpty)
+        {
+            return (record, IsEnded: true);
+        }
+
+        var blocked = WithRejected(record, [.. _rejected]);
+        if (blocked.Error != record.Error || blocked.Rejected.Length != record.Rejected.Length)
+        {
+            await blocked.TrySave(client, index, folder, cancellationToken);
+        }
+
+        throw new InvalidOperationException(blocked.Error);
+    }
+
+    // The unreadable states come first, because they may have any unique value.
+    private static IndexRecord WithRejected(IndexRecord record, RejectedState[] rejected)
+    {
+        var listed = rejected.OrderByDescending(static one => one.IsUnreadable).ThenBy(static one => (Bytes)one.Key).Take(MaxRejected);
+        var first = listed.FirstOrDefault();
+        return record with
+        {
+            Rejected = [.. listed],
+            HasMoreRejected = record.HasMoreRejected || rejected.Length > MaxRejected,
+            Error = first?.Reason,
+            BlockingState = first?.Key,
+        };
+    }
+
+    private async Task<StateValues> Repair(Bytes key, string[]? values, CancellationToken cancellationToken)
+    {
+        var (state, _) = await entries.Repair(index, key, values ?? (_mayHaveEntries ? [] : null), cancellationToken);
+        if (values is null && (state.Error ?? await ExcessOf(key, state, cancellationToken)) is { } error)
+        {
+            _rejected.Enqueue(new RejectedState(key.ToArray(), Remedy(states.Parse(key)!.Grain, error), state.IsUnreadable));
+        }
+
+        return state;
     }
 
     // The grain could not save such a state again.
@@ -136,7 +155,7 @@ internal sealed partial class IndexPass(
             return null;
         }
 
-        var stored = await _batcher.Get(key, cancellationToken);
+        var stored = await StoreBatcher.Of(client).Get(key, cancellationToken);
         var values = await contents.ValuesOf([.. all], states.Parse(key)!, stored, revision: 0, cancellationToken);
         var count = values.Sum(static ofIndex => ofIndex.Values.Count);
         return count > StateIndex.MaxValues ? $"It has {count} indexed values, and the limit is {StateIndex.MaxValues}." : null;
@@ -145,25 +164,12 @@ internal sealed partial class IndexPass(
     // If this silo has followed the changes since the pass began, the record reaches the present, and so suffices for every silo.
     private async Task<IndexRecord> Finish(IndexRecord record, CancellationToken cancellationToken)
     {
-        var now = await client.RangeAsync(keys.Mark, cancellationToken: cancellationToken);
-        await follower.Reach(now.Revision, now.KeyValues.SingleOrDefault()?.ModRevision == now.Revision, cancellationToken);
-        var settled = index.Changes.Settled(follower.Revision);
+        var settled = await follower.CatchUp(index, cancellationToken);
         var hasFollowed = index.Changes.From <= record.PassRevision;
-        return record with
+        return record.WithoutPass() with
         {
             Revision = hasFollowed ? Math.Max(settled, record.PassRevision) : record.PassRevision,
             IsBuilt = record.IsBuilt || hasFollowed,
-            PassRevision = 0,
         };
-    }
-
-    private async Task InWindows<T>(List<T> items, Func<T, Task<StateValues>> repair)
-    {
-        for (var at = 0; at < items.Count;)
-        {
-            var part = items.GetRange(at, Math.Min(_window.Count, items.Count - at));
-            _window.Adapt((await Task.WhenAll(part.Select(repair))).Max(static state => state.Bytes));
-            at += part.Count;
-        }
     }
 }

@@ -53,6 +53,11 @@ internal static class IndexValues
     {
         var collection = type.GetInterfaces().Append(type)
             .FirstOrDefault(static one => one.IsConstructedGenericType && one.GetGenericTypeDefinition() == typeof(IEnumerable<>));
+        if (collection is null && type.IsAssignableTo(typeof(IEnumerable)))
+        {
+            return true;
+        }
+
         var value = collection is null || IsPlain(type) ? type : collection.GenericTypeArguments[0];
         return ItemsOf(Nullable.GetUnderlyingType(value) ?? value).All(MayBePart);
 

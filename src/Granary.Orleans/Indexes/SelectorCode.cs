@@ -11,7 +11,8 @@ namespace Granary.Orleans.Indexes;
 /// <summary>Reads the IL of a selector, and of the application's methods that it calls.</summary>
 /// <remarks>
 /// The description leaves out what does not change the meaning: the names of parameters and of static methods, and the numbers that the
-/// compiler gives to lambdas. It cannot show overrides, or data that the code reads.
+/// compiler gives to lambdas. It cannot show overrides, lists of constants, or data that the code reads, so it is only a hint for
+/// the choice of a folder. It is a stored format: another description of the same code would build each index again.
 /// </remarks>
 internal sealed class SelectorCode
 {
@@ -61,9 +62,6 @@ internal sealed class SelectorCode
     private static bool IsGenerated(MemberInfo? member) =>
         member is not null && (member.Name[0] == '<' || IsGenerated(member.DeclaringType));
 
-    private static bool IsOfPlatform(MethodBase method) =>
-        method.Module.Assembly.GetName().Name!.Split('.')[0] is "System" or "Microsoft" or "Orleans" or "FSharp";
-
     private static IEnumerable<Type> ResultTypesOf(MethodInfo method)
     {
         var instructions = InstructionsOf(method).ToList();
@@ -71,8 +69,11 @@ internal sealed class SelectorCode
         return returned.Select(static pair => pair.First.Operand switch
         {
             Type type when pair.First.Code == OpCodes.Box => type,
+
+            // An initializer ends with a call of Add or of a setter, and returns what lies below on the stack.
+            MethodInfo called when called.ReturnType == typeof(void) => null,
             MethodInfo called when pair.First.Code.FlowControl == FlowControl.Call => called.ReturnType,
-            ConstructorInfo created => created.DeclaringType,
+            ConstructorInfo created when pair.First.Code == OpCodes.Newobj => created.DeclaringType,
             FieldInfo field when pair.First.Code == OpCodes.Ldfld => field.FieldType,
             _ => null,
         }).Append(method.ReturnType).OfType<Type>();
@@ -143,7 +144,7 @@ internal sealed class SelectorCode
 
     private string NameOf(MethodBase method)
     {
-        if (method is not DynamicMethod && IsOfPlatform(method))
+        if (method is not DynamicMethod && ApplicationBuild.IsPlatform(method.Module.Assembly.GetName()))
         {
             var name = $"{method.DeclaringType?.Name}.{method.Name}";
             UnrepeatableCall ??= Unrepeatable.Contains(name) ? name.Replace("get_", "", StringComparison.Ordinal) : null;

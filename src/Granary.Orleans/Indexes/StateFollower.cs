@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Storage;
@@ -8,14 +9,12 @@ namespace Granary.Orleans.Indexes;
 
 /// <summary>Watches all states of the service, and finds the entries that the writes without an index's mark have made suspect.</summary>
 /// <remarks>A deletion has no mark, because a full store rejects every txn with a put.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore has no wait handle.")]
 internal sealed partial class StateFollower(
     IEnumerable<StateIndex> indexes, IGranaryClient client, IndexKeys keys, StoredStates states, StateContents contents,
     ILogger<StateFollower> logger)
 {
     private const int ConcurrentReads = 32;
-
-    // While an index has more, the follower waits for their repair, and queries wait for the follower.
-    private const int MaxPendingSuspects = 20_000;
 
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
 
@@ -23,12 +22,16 @@ internal sealed partial class StateFollower(
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
     private readonly MessageThrottle _failures = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private readonly Lock _gate = new();
+
+    // An index changes its folder only between two updates of the watch.
+    private readonly SemaphoreSlim _turn = new(1);
+    private volatile WriteMark? _mark;
     private long _revision;
     private TaskCompletionSource? _advanced;
     private Task<TxnResult>? _marking;
 
-    // The indexes that the last mark lacks.
-    private (Bytes Mark, StateIndex[] Indexes) _unmarked = (default, [.. indexes]);
+    // What the last mark says.
+    private MarkContent? _lastMark;
 
     /// <summary>The revision up to which each index has all foreign changes.</summary>
     public long Revision => Interlocked.Read(ref _revision);
@@ -39,15 +42,41 @@ internal sealed partial class StateFollower(
     /// <summary>Why the watch does not advance; null if it does.</summary>
     public string? Failure { get; private set; }
 
-    /// <summary>The mark of this silo's writes. Its indexes must have their IDs.</summary>
-    public WriteMark Mark => field ??= new WriteMark(keys.Mark, string.Join(' ', _indexes.Select(keys.TagOf)));
+    /// <summary>The mark of this silo's writes. It is never older than a folder that the caller has taken before.</summary>
+    /// <exception cref="IndexNotReadyException">The silo has not started.</exception>
+    public WriteMark Mark => _mark ?? throw new IndexNotReadyException("The indexes are not ready, because this silo has not started.");
+
+    // Silos of 0.2.0-alpha.0.1561 take it for the tag of a folder that they do not have.
+    private string BuildTag => field ??= StateIndex.Hash(string.Join(' ', _indexes.Select(static index => index.Build)), bytes: 6);
+
+    /// <summary>Gives an index another folder. All that the follower knew of the old one counts as a gap.</summary>
+    public async Task Switch(StateIndex index, IndexFolder folder, CancellationToken cancellationToken)
+    {
+        await _turn.WaitAsync(cancellationToken);
+        try
+        {
+            _lastMark = null;
+            SetMark(_indexes.Select(one => one == index ? folder : one.Folder));
+            index.Changes.Restart(Revision);
+            index.Folder = folder;
+            index.Changes.RequestCheck();
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    /// <summary>Sets the mark of this silo's writes, once its indexes have their folders.</summary>
+    public void SetMark(IEnumerable<IndexFolder> folders) =>
+        _mark = new WriteMark(keys.Mark, string.Join(' ', folders.Select(static folder => folder.Tag).Append(BuildTag)));
 
     /// <summary>Moves to the oldest record that the history reaches. An index with an older one needs a pass.</summary>
     public async Task<long> Restart(long compacted, CancellationToken cancellationToken)
     {
         var read = await client.RangeAsync(keys.Mark, cancellationToken: cancellationToken);
-        var records = await Task.WhenAll(_indexes.Select(index => _batcher.Get(keys.Record(index), cancellationToken)));
-        var start = records.Select(static record => IndexRecord.Of(record).Revision)
+        var records = await Task.WhenAll(_indexes.Select(index => _batcher.Get(index.Folder.Record, cancellationToken)));
+        var start = records.OfType<KeyValue>().Select(static record => IndexRecord.Of(record).Revision)
             .Where(revision => revision > 0 && revision >= compacted)
             .Append(read.Revision)
             .Min();
@@ -74,9 +103,14 @@ internal sealed partial class StateFollower(
                 var options = WatchOptions.After(Revision) with { ReportProgress = true };
                 await foreach (var update in client.WatchAsync(KeyRange.Prefix(keys.States), options, cancellationToken))
                 {
-                    await Take(update.Events, cancellationToken);
+                    var hasChanges = await TakeInTurn(update, cancellationToken);
+                    while (hasChanges && Array.Exists(_indexes, static index => index.Changes.HasTooManyPending))
+                    {
+                        Failure = "too many of their entries wait for a repair.";
+                        await Task.Delay(Delays.First, cancellationToken);
+                    }
+
                     (failures, Failure) = (0, null);
-                    Advance(update.Revision);
                 }
             }
             catch (CompactedException exception)
@@ -140,21 +174,43 @@ internal sealed partial class StateFollower(
         }
     }
 
-    private async Task Take(IReadOnlyList<WatchEvent> events, CancellationToken cancellationToken)
+    private async Task<bool> TakeInTurn(WatchUpdate update, CancellationToken cancellationToken)
+    {
+        await _turn.WaitAsync(cancellationToken);
+        try
+        {
+            var hasChanges = await Take(update.Events, cancellationToken);
+            Advance(update.Revision);
+            return hasChanges;
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    // Returns whether there may be new suspects.
+    private async Task<bool> Take(IReadOnlyList<WatchEvent> events, CancellationToken cancellationToken)
     {
         List<Change> changes = [];
         var hasRejected = Array.Exists(_indexes, static index => index.Changes.HasRejected);
         for (int first = 0, end = 0; first < events.Count; first = end)
         {
-            var unmarked = _indexes;
+            MarkContent? mark = null;
             var isRecovery = false;
             for (; end < events.Count && events[end].Revision == events[first].Revision; end++)
             {
-                unmarked = events[end].Key == keys.Mark ? Unmarked(events[end].Value) : unmarked;
+                mark = events[end].Key == keys.Mark ? ContentOf(events[end].Value) : mark;
                 isRecovery |= events[end].Key == keys.Recoveries;
             }
 
-            unmarked = isRecovery ? _indexes : unmarked;
+            var unmarked = _indexes;
+            if (mark is not null && !isRecovery)
+            {
+                unmarked = mark.Unmarked;
+                TakeMarked(mark, events, first, end);
+            }
+
             LastChange = end - first > 1 || events[first].Key != keys.Mark ? events[first].Revision : LastChange;
 
             // A marked write matters only if it may replace a state that an index has rejected.
@@ -174,22 +230,38 @@ internal sealed partial class StateFollower(
             Array.ForEach(part, Apply);
         }
 
-        while (changes.Count > 0 && Array.Exists(_indexes, static index => index.Changes.PendingCount > MaxPendingSuspects))
+        return changes.Count > 0;
+    }
+
+    private void TakeMarked(MarkContent mark, IReadOnlyList<WatchEvent> events, int first, int end)
+    {
+        var revision = events[first].Revision;
+        foreach (var index in mark.Marked)
         {
-            Failure = "too many of their entries wait for a repair.";
-            await Task.Delay(Delays.First, cancellationToken);
+            index.Changes.AddMark(revision, mark.Writer);
+        }
+
+        for (var i = first; i < end && mark.Writer == EntryWriter.OtherBuild; i++)
+        {
+            if (states.Parse(events[i].Key) is { } address)
+            {
+                var write = new UnverifiedWrite(events[i].Key.ToArray(), Value: null, revision);
+                Array.ForEach(Covering(mark.Marked, address, events[i]), index => index.Changes.AddUnverified(write));
+            }
         }
     }
 
-    private StateIndex[] Unmarked(Bytes mark)
+    private MarkContent ContentOf(Bytes mark)
     {
-        if (mark != _unmarked.Mark)
+        if (_lastMark?.Value != mark)
         {
             var tags = mark.ToString().Split(' ');
-            _unmarked = (mark.ToArray(), Array.FindAll(_indexes, index => !tags.Contains(keys.TagOf(index))));
+            var marked = Array.FindAll(_indexes, index => tags.Contains(index.Folder.Tag));
+            var writer = tags.Contains(BuildTag) ? EntryWriter.ThisBuild : EntryWriter.OtherBuild;
+            _lastMark = new MarkContent(mark.ToArray(), marked, [.. _indexes.Except(marked)], writer);
         }
 
-        return _unmarked.Indexes;
+        return _lastMark!;
     }
 
     private StateIndex[] Covering(StateIndex[] candidates, StateAddress address, WatchEvent change) =>
@@ -221,7 +293,9 @@ internal sealed partial class StateFollower(
         {
             var at = Array.IndexOf(change.Indexes, index);
             var (before, after) = at < 0 ? default : (change.Before?[at], change.After?[at]);
-            var rejection = after?.Error is { } error ? IndexPass.Remedy(change.Address.Grain, error) : null;
+            var rejection = after?.Error is { } error
+                ? new RejectedState(key.ToArray(), IndexPass.Remedy(change.Address.Grain, error), after.IsUnreadable)
+                : null;
             index.Changes.SetRejection(key, revision, rejection);
             if (at >= 0 && before is null or { IsUnreadable: true })
             {
@@ -231,11 +305,13 @@ internal sealed partial class StateFollower(
             {
                 foreach (var value in before!.Values.Keys.Except(after!.Values.Keys).Concat(after.Values.Keys.Except(before.Values.Keys)))
                 {
-                    index.Changes.AddSuspect(keys.Entry(index, value, key), revision);
+                    index.Changes.AddSuspect(index.Folder.Entry(value, key), revision);
                 }
             }
         }
     }
+
+    private sealed record MarkContent(Bytes Value, StateIndex[] Marked, StateIndex[] Unmarked, EntryWriter Writer);
 
     /// <param name="Event">The write of a state.</param>
     /// <param name="Address">That state.</param>

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Reflection;
 using System.Security.Cryptography;
 using System.Text;
 using Granary.Orleans.Grains;
@@ -13,10 +14,11 @@ internal sealed class StateIndex
     public const int MaxValues = 50;
 
     private readonly Func<object, object?> _select;
+    private readonly MethodInfo _method;
     private volatile string _kinds = "";
-    private volatile string? _id;
+    private volatile IndexFolder? _folder;
 
-    private StateIndex(Func<object, object?> select) => _select = select;
+    private StateIndex(Func<object, object?> select, MethodInfo method) => (_select, _method) = (select, method);
 
     public required Type StateType { get; init; }
 
@@ -29,22 +31,25 @@ internal sealed class StateIndex
     /// <summary>A hash of the selector's code and the options.</summary>
     public required string Fingerprint { get; init; }
 
-    /// <summary>The ID that 9241692d gives this declaration. It is a hash of the selector's text.</summary>
-    public required string ReleasedId { get; init; }
+    /// <inheritdoc cref="ApplicationBuild.IdOf"/>
+    public string Build => field ??= ApplicationBuild.IdOf(_method, StateType);
 
-    /// <summary>Names the folder of this definition's entries. The silo's start sets it.</summary>
+    /// <summary>That of a folder which this build has created after a difference. Silos of 0.2.0-alpha.0.1561 do not choose it.</summary>
+    public string OwnFingerprint => $"{Fingerprint}-{Build}";
+
+    /// <summary>Earlier releases have stored entries with encoded values before this one, which no state has any more.</summary>
+    public string LeastValue { get; private init; } = "";
+
+    /// <summary>Has this definition's entries. The silo's start sets it.</summary>
     /// <exception cref="IndexNotReadyException">The silo has not started.</exception>
-    public string Id
+    public IndexFolder Folder
     {
-        get => _id ?? throw new IndexNotReadyException($"The {this} is not ready, because this silo has not started.");
-        set => _id = value;
+        get => _folder ?? throw new IndexNotReadyException($"The {this} is not ready, because this silo has not started.");
+        set => _folder = value;
     }
 
     /// <summary>The kind of each part of the values that this process has seen; empty before the first.</summary>
     public string Kinds => _kinds;
-
-    /// <summary>Whether this silo has seen the end of the first build. A rebuild after a drop then suspends no uniqueness.</summary>
-    public bool WasBuilt { get; set; }
 
     /// <summary>What this silo has seen of the writes that did not maintain the index.</summary>
     public ForeignChanges Changes { get; } = new(TimeProvider.System);
@@ -52,19 +57,21 @@ internal sealed class StateIndex
     /// <exception cref="OrleansConfigurationException">No index takes the selector's results.</exception>
     public static StateIndex Of<T, TValue>(
         string name, Func<T, TValue> select, bool isUnique, bool ignoreCase, int version, string selectorText,
-        Func<TValue, object?>? convert = null)
+        Func<T, object?>? evaluate = null, string leastValue = "")
     {
         var code = new SelectorCode(select);
         var text = string.Concat(selectorText.Where(static one => !char.IsWhiteSpace(one)));
+
+        // Only the text of the argument identifies a selector that is compiled at run time.
         var meaning = string.IsNullOrWhiteSpace(code.Description) ? text : code.Description;
-        var index = new StateIndex(state => convert is null ? select((T)state) : convert(select((T)state)))
+        var index = new StateIndex(state => evaluate is null ? select((T)state) : evaluate((T)state), select.Method)
         {
             StateType = typeof(T),
             Name = name,
             IsUnique = isUnique,
             IgnoresCase = ignoreCase,
             Fingerprint = Hash(FormattableString.Invariant($"{isUnique} {ignoreCase} {version} {meaning}"), bytes: 8),
-            ReleasedId = Hash(FormattableString.Invariant($"{isUnique} {version} {text}"), bytes: 4),
+            LeastValue = leastValue,
         };
         if (Array.Find(code.ResultTypes, static type => !IndexValues.MayTake(type)) is { } unsupported)
         {
@@ -123,6 +130,9 @@ internal sealed class StateIndex
 
     /// <summary>Whether no other state may have an encoded value.</summary>
     public bool IsExclusive(string value) => IsUnique && !IndexValues.HasNull(value);
+
+    /// <inheritdoc cref="LeastValue"/>
+    public bool IsObsolete(string value) => string.CompareOrdinal(value, LeastValue) < 0;
 
     public override string ToString() => $"index '{Name}' of {StateType.Name}";
 

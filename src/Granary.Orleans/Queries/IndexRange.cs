@@ -45,7 +45,7 @@ internal sealed record IndexRange(KeyRange Keys, string[] Parts)
         }
 
         var parts = (least is null ? end ?? start : start) ?? [];
-        var lead = parts.Length > 1 ? Join(parts[..^1]) + IndexValues.Separator : IndexKeys.EntriesFolder;
+        var lead = parts.Length > 1 ? Join(parts[..^1]) + IndexValues.Separator : IndexFolder.EntriesFolder;
         var afterNull = parts.Length > 1 ? $"{(char)(IndexValues.Null[0] + 1)}" : "";
         Bytes first = lead + (least is null ? afterNull : least + IndexValues.Separator);
         var last = excluded is null ? KeyRange.Prefix(lead).End : lead + excluded + IndexValues.Separator;
@@ -84,7 +84,7 @@ internal sealed record IndexRange(KeyRange Keys, string[] Parts)
         var parts => parts,
     };
 
-    private static string Join(string[] parts) => IndexKeys.EntriesFolder + string.Join(IndexValues.Separator, parts);
+    private static string Join(string[] parts) => IndexFolder.EntriesFolder + string.Join(IndexValues.Separator, parts);
 
     private static KeyRange Between(string from, string before) => KeyRange.Between(from, before);
 }

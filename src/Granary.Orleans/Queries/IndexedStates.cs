@@ -19,12 +19,11 @@ internal sealed class IndexedStates<TState>(IndexSources sources, StateIndex ind
     public async IAsyncEnumerable<SourceItem<TState>> Read(
         KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)
     {
-        Bytes folder = sources.Keys.Folder(index);
-        var page = await ReadEntries(folder, range, read.Options, token);
+        var page = await ReadEntries(range, read.Options, token);
         var candidates = CandidatesOf(page, read.IsDescending).Select(entry =>
         {
             var (value, key) = sources.Keys.Parse(index, entry);
-            var isSuspect = page.Suspects.Length > 0 && page.Suspects.Contains(entry);
+            var isSuspect = index.IsObsolete(value) || (page.Suspects.Length > 0 && page.Suspects.Contains(entry));
             return (Entry: entry, Value: value, Key: key, IsSuspect: isSuspect, NeedsState: read.WithStates || isSuspect);
         }).ToList();
         List<Bytes> wanted = [.. candidates.Where(static one => one.NeedsState).Select(static one => one.Key)];
@@ -43,13 +42,13 @@ internal sealed class IndexedStates<TState>(IndexSources sources, StateIndex ind
             var result = isMatch && read.WithStates ? (TState)state! : default;
             var found = isMatch ? new FoundState<TState>(address!.Grain, address.StateName, result) : null;
             var hasMore = page.Entries.HasMore || i < candidates.Count - 1;
-            yield return new SourceItem<TState>(candidate.Entry.Memory[folder.Length..], found, hasMore);
+            yield return new SourceItem<TState>(candidate.Entry.Memory[page.Folder.Prefix.Length..], found, hasMore);
         }
     }
 
     public async Task<long?> Count(KeyRange range, CancellationToken cancellationToken)
     {
-        var read = await ReadEntries(sources.Keys.Folder(index), range, CountOnly, cancellationToken);
+        var read = await ReadEntries(range, CountOnly, cancellationToken);
         var (count, revision) = (read.Entries.Count, read.Entries.Revision);
         var suspects = Array.ConvertAll(read.Suspects, entry => sources.Keys.Parse(index, entry));
         var stored = sources.Versions.Read([.. suspects.Select(static one => one.State)], revision, cancellationToken);
@@ -82,10 +81,9 @@ internal sealed class IndexedStates<TState>(IndexSources sources, StateIndex ind
         return isDescending ? all.OrderDescending() : all.Order();
     }
 
-    private async Task<IndexRead> ReadEntries(Bytes folder, KeyRange range, RangeOptions options, CancellationToken cancellationToken)
+    private async Task<IndexRead> ReadEntries(KeyRange range, RangeOptions options, CancellationToken cancellationToken)
     {
-        var stored = KeyRange.Between((byte[])[.. folder.Span, .. range.Key.Span], (byte[])[.. folder.Span, .. range.End.Span]);
-        var read = await sources.Reader.Read(index, stored, options, cancellationToken);
+        var read = await sources.Reader.Read(index, range, options, cancellationToken);
         query.RequireKinds(index, index.Kinds is "" ? read.Record.Kinds : index.Kinds);
         return read;
     }

@@ -48,7 +48,9 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
 
     public Task Drop(Type stateType, string index, CancellationToken cancellationToken)
     {
-        var all = KeyRange.Prefix(services.GetRequiredService<IndexKeys>().AllDefinitions(stateType, index));
-        return Client.DeleteAsync(all, cancellationToken: cancellationToken);
+        var keys = services.GetRequiredService<IndexKeys>();
+        var definitions = KeyRange.Prefix(keys.AllDefinitions(stateType, index));
+        var claims = KeyRange.Prefix(keys.AllClaims(stateType, index));
+        return Client.Txn().Then(Op.Delete(definitions), Op.Delete(claims)).CommitAsync(cancellationToken);
     }
 }

@@ -77,7 +77,7 @@ public sealed class TestGrainStates : GrainStates
         {
             var values = index.ValuesOf(one.State).Keys;
             range.RequireKinds(index, index.Kinds);
-            return values.Select(value => ((Bytes)$"{IndexKeys.EntriesFolder}{value}{one.Name}/{one.Grain}/", one));
+            return values.Select(value => ((Bytes)$"{IndexFolder.EntriesFolder}{value}{one.Name}/{one.Grain}/", one));
         }));
 
         public Task<IndexStatus> StatusOf(StateIndex index, CancellationToken cancellationToken) =>
