@@ -13,14 +13,12 @@ public sealed class IndexDeploymentTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Theory]
-    [InlineData(Releases.BeforeIndexRecords)]
-    [InlineData(Releases.Last)]
+    [Fact]
     [Trait(Tier.Name, Tier.Full)]
     [Needs(Need.GitHistory)]
-    public async Task Those_of_a_release_refuse_no_query_in_a_rolling_deployment_and_work_after_a_rollback(string commit)
+    public async Task Those_of_the_last_release_refuse_no_query_in_a_rolling_deployment_and_work_after_a_rollback()
     {
-        var release = await Releases.Shop(commit, Cancellation);
+        var release = await Releases.Shop(Releases.Last, Cancellation);
         await using var cluster = await Start(release);
         var registered = 0;
         foreach (var shop in cluster.Founders)

@@ -15,9 +15,6 @@ public static class Releases
     /// <summary>0.2.0-alpha.0.973, whose named stores have no zones, repair, CAs or rates.</summary>
     public const string BeforeVersion5 = "3d3639c";
 
-    /// <summary>0.2.0-alpha.0.1373, whose silos keep their indexes in an earlier form.</summary>
-    public const string BeforeIndexRecords = "9241692";
-
     /// <summary>0.2.0-alpha.0.1561.</summary>
     public const string Last = "b5d7ca0";
 

@@ -42,7 +42,7 @@ internal sealed partial class IndexDefinitions(
                 .First(id => !records.ContainsKey(id));
             var folder = new IndexFolder(keys, index, id);
 
-            // A silo that has stopped for long may have left a folder whose record is gone.
+            // If only the record of a folder has been deleted, its departure would fence this attempt forever.
             await client.Txn().If(When.IsMissing(folder.Record)).Then(Op.Delete(folder.Departure)).CommitAsync(cancellationToken);
             var created = new IndexRecord { Key = folder.Record, Fingerprint = fingerprint };
             if (await created.TrySave(client, index, folder, cancellationToken) is { } saved)

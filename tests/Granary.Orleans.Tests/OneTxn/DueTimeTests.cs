@@ -1,3 +1,5 @@
+using System.Globalization;
+using Granary.Orleans.Expiry;
 using Granary.Orleans.Tests.Queues;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -149,6 +151,70 @@ public sealed class DueTimeTests(BothServers servers)
             Assert.Contains("DateTime.SpecifyKind", refusal.Message, StringComparison.Ordinal);
         });
         await cluster.Save("a", new Account());
+    }
+
+    [Fact]
+    public async Task A_bad_state_keeps_no_later_one_from_expiring()
+    {
+        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
+        await cluster.AddAccountSilo();
+        await cluster.Save("a bad one", new Account { Notes = "no date" });
+        await cluster.Save("z", new Account { Notes = "2030-01-01Z" });
+
+        // They fill the first page of the build.
+        foreach (var part in Enumerable.Range(0, 2000).Chunk(100))
+        {
+            await cluster.Store.Txn().Then([.. part.Select(i => Op.Put(cluster.KeyOf($"m{i}"), "{}"))]).CommitAsync(Cancellation);
+        }
+
+        await cluster.Stop(cluster.Hosts[0]);
+        await AddSilo(cluster, static silo => silo.AddGranaryExpiry<Account>(
+            static account => account.Notes == "" ? null : DateTimeOffset.Parse(account.Notes, CultureInfo.InvariantCulture)));
+
+        await cluster.AwaitKeys(cluster.KeyOf("z"), 0);
+        var status = await cluster.States().GetIndexStatusAsync<Account>("expiry", Cancellation);
+        Assert.Contains("Change or clear the state of user/a bad one", status.Description, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_time_before_2000_clears_nothing_even_if_an_earlier_release_has_stored_its_entry()
+    {
+        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
+        static void Configure(ISiloBuilder silo) => silo.AddGranaryExpiry<Account>(static one => default(DateTimeOffset).AddYears(one.Age));
+        await AddSilo(cluster, Configure);
+        await cluster.Save("unset", new Account { Age = 10 });
+        await cluster.Save("later", new Account { Age = 3000 });
+        await cluster.AwaitIndex("expiry");
+        await cluster.Stop(cluster.Hosts[0]);
+        var stored = await cluster.Store.RangeAsync(KeyRange.Prefix(cluster.IndexPrefix), cancellationToken: Cancellation);
+        var later = $"{stored.KeyValues.Single(static one => $"{one.Key}".Contains("/later/", StringComparison.Ordinal)).Key}";
+        var released = later.Replace("/d3001-", "/d0011-").Replace("/later/", "/unset/");
+        var checks = KeyRange.Prefix($"{later[..later.IndexOf("entries/", StringComparison.Ordinal)]}builds/");
+        await cluster.Store.Txn().Then(Op.Put(released, ""), Op.Delete(checks)).CommitAsync(Cancellation);
+
+        await AddSilo(cluster, Configure);
+
+        await cluster.AwaitKeys(released, 0);
+        Assert.Equal(["later", "unset"], await cluster.States().List<Account>(typeof(UserGrain)).Keys());
+        Assert.Equal(["later"], await cluster.States().FindInRange<Account>("expiry").Keys());
+        Assert.Equal(0, cluster.Log.CountOf("Building the index"));
+    }
+
+    [Fact]
+    public void A_time_before_2000_or_beyond_the_calendar_is_not_set()
+    {
+        var first = new DateTime(2000, 1, 1, 0, 0, 0, DateTimeKind.Utc);
+        Func<DateTime, DateTime>[] unset =
+        [
+            static time => time.AddYears(10), static time => time.AddDays(-1), static time => time.AddMonths(-1),
+            static time => time.AddYears(-1), static time => time - TimeSpan.FromDays(1), static _ => DateTime.MaxValue.AddDays(1),
+            static _ => DateTime.UnixEpoch.AddYears(1), _ => first.AddTicks(-1),
+        ];
+
+        Assert.All(unset, static select => Assert.Empty(StateExpiry.Of(select).Index.ValuesOf(default(DateTime))));
+        Assert.Empty(StateExpiry.Of(static (DateTimeOffset time) => time.AddDays(-1)).Index.ValuesOf(default(DateTimeOffset)));
+        Assert.Equal(first, StateExpiry.Of(static (DateTime time) => time).TimeOf(first));
+        Assert.Throws<ArgumentException>(() => StateExpiry.Of(static (List<DateTime> all) => all[0]).Index.ValuesOf(new List<DateTime>()));
     }
 
     private static DateTimeOffset Day(int day) => Start.AddDays(day);

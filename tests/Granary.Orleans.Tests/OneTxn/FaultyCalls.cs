@@ -22,6 +22,9 @@ internal sealed class FaultyCalls(ICalls calls) : ICalls
         .AddSingleton(new FaultyCalls(store.Txn().Calls))
         .AddSingleton<IGranaryClient>(static all => new GranaryClient(all.GetRequiredService<FaultyCalls>(), TimeProvider.System));
 
+    public static FaultyCalls Of(ISiloBuilder silo) =>
+        (FaultyCalls)silo.Services.Last(static service => service.ServiceType == typeof(FaultyCalls)).ImplementationInstance!;
+
     /// <summary>Whether a request has a key that contains a text.</summary>
     public static bool HasKey(IMessage request, string text) =>
         request.ToByteString().ToStringUtf8().Contains(text, StringComparison.Ordinal);

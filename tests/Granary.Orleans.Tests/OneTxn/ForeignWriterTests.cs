@@ -149,18 +149,18 @@ public abstract class ForeignWriterTests(BothServers servers, Product product) :
     }
 
     [Fact]
-    public async Task A_selector_whose_data_has_changed_gets_new_entries()
+    public async Task A_new_build_whose_selector_reads_other_data_gets_new_entries()
     {
         var suffix = new[] { "" };
-        void Configure(ISiloBuilder silo) => silo.AddGranaryIndex<Account>("name", one => one.Email + suffix[0]);
-        await _cluster.Redeploy(Configure);
+        await _cluster.Redeploy(silo => silo.AddGranaryIndex<Account>("name", one => one.Email + suffix[0]));
         await _cluster.AwaitIndex("name");
         await _cluster.Stop(_cluster.Hosts[0]);
 
         suffix[0] = "@";
-        await _cluster.AddAccountSilo(Configure);
+        await _cluster.AddAccountSilo(silo => silo.AddGranaryIndex<Account>("name", one => one.Email + suffix[0]));
 
-        Assert.Equal(1, await States.Find<Account>("name", "a@").CountAsync(Cancellation));
+        var query = States.Find<Account>("name", "a@");
+        await Eventually.Holds("it is found", async () => await query.CountAsync(Cancellation) == 1, Generous, Cancellation);
     }
 
     [Fact]

@@ -168,7 +168,7 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
 
         await _cluster.AwaitIndex("age");
         Assert.Equal(["a"], await _cluster.States().Find<Account>("age", 12).Keys());
-        Assert.Equal(4, await _cluster.CountKeys($"{_cluster.IndexPrefix}Granary"));
+        Assert.Equal(2, await CountFolders());
         await _cluster.Stop(_cluster.Hosts[0]);
         var stored = await _cluster.Store.RangeAsync(KeyRange.Prefix($"{_cluster.IndexPrefix}Granary"), cancellationToken: Cancellation);
         foreach (var record in stored.KeyValues)
@@ -178,12 +178,17 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
         }
 
         await _cluster.AddAccountSilo(static silo => silo.AddGranaryIndex<Account>("age", static account => account.Age * 12));
-        await Eventually.Holds(
-            "only one is left", async () => await _cluster.CountKeys($"{_cluster.IndexPrefix}Granary") == 2, Generous, Cancellation);
+        await Eventually.Holds("only one is left", async () => await CountFolders() == 1, Generous, Cancellation);
         Assert.Equal(["a"], await _cluster.States().Find<Account>("age", 12).Keys());
         await _cluster.Redeploy();
         await _cluster.States().DropIndexAsync<Account>("age", Cancellation);
         Assert.Equal(0, await _cluster.CountKeys($"{_cluster.IndexPrefix}Granary"));
+
+        // A record's key and the keys of its folder have the ID in different places.
+        ValueTask<int> CountFolders() => _cluster.Store.EnumerateAsync(KeyRange.Prefix($"{_cluster.IndexPrefix}Granary"))
+            .Select(static one => $"{one.Key}".Replace("!records/", "", StringComparison.Ordinal).Split('/')[5])
+            .Distinct()
+            .CountAsync(Cancellation);
     }
 
     [Fact]
@@ -262,11 +267,8 @@ public sealed class IndexBuildTests(BothServers servers) : IAsyncDisposable
     private static void AddAge(ISiloBuilder silo, Func<IMessage, WriteFault> decide) =>
         OnWrite(silo.AddGranaryIndex<Account>("age", static account => account.Age), decide);
 
-    internal static void OnWrite(ISiloBuilder silo, Func<IMessage, WriteFault> decide)
-    {
-        var calls = (FaultyCalls)silo.Services.Last(static service => service.ServiceType == typeof(FaultyCalls)).ImplementationInstance!;
-        calls.OnWrite = request => Task.FromResult(decide(request));
-    }
+    internal static void OnWrite(ISiloBuilder silo, Func<IMessage, WriteFault> decide) =>
+        FaultyCalls.Of(silo).OnWrite = request => Task.FromResult(decide(request));
 
     private Task<IndexStatus> Status(string index) => _cluster.States().GetIndexStatusAsync<Account>(index, Cancellation);
 

@@ -70,6 +70,8 @@ public sealed partial class SelectorTests
             p => p.Tags, p => (p.Email, (int?)p.Age, TimeSpan.Zero), p => p.Age > 0 ? p.Age : null, p => Convert.FromHexString(p.Notes),
             p => GrainId.Parse(p.Notes), p => p.Tags.Select(tag => (tag, DayOfWeek.Monday)).ToList(), p => Tuple.Create(p.Age, p.Notes),
             p => (1, 2, 3, 4, 5, 6, 7, 8, p.Age), p => p.Email?.Length,
+            p => new List<string?> { p.Email, p.Notes }, p => new HashSet<int> { p.Age }, p => new List<int>(p.Age) { Capacity = 200 },
+            p => new System.Collections.ArrayList { p.Age },
         ];
 
         Assert.Distinct(right.Select(Fingerprint));
