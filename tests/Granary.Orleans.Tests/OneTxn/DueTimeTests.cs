@@ -154,6 +154,7 @@ public sealed class DueTimeTests(BothServers servers)
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_bad_state_keeps_no_later_one_from_expiring()
     {
         await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);

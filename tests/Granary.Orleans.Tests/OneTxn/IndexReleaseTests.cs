@@ -36,7 +36,7 @@ public sealed class IndexReleaseTests(BothServers servers) : IAsyncDisposable
 
     [Theory]
     [InlineData(3)]
-    [InlineData(4)]
+    [InlineData(4, Traits = [Tier.Name, Tier.Native])]
     public async Task Builds_that_run_side_by_side_part_at_the_first_write_on_which_they_disagree(int age)
     {
         var three = await _cluster.AddAccountSilo(WithThree);
@@ -55,6 +55,7 @@ public sealed class IndexReleaseTests(BothServers servers) : IAsyncDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_rollback_checks_what_the_other_build_has_written_after_its_own_check()
     {
         await _cluster.AddAccountSilo(WithThree);
@@ -69,6 +70,7 @@ public sealed class IndexReleaseTests(BothServers servers) : IAsyncDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_write_that_is_under_way_when_its_build_leaves_goes_to_the_new_entries()
     {
         var three = await _cluster.AddAccountSilo(WithThree);

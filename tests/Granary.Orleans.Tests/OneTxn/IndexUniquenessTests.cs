@@ -52,6 +52,7 @@ public sealed class IndexUniquenessTests(BothServers servers) : IAsyncDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Two_definitions_give_each_of_many_concurrent_values_out_once()
     {
         var exact = await _cluster.AddAccountSilo(static silo => AddEmail(silo));
@@ -99,6 +100,7 @@ public sealed class IndexUniquenessTests(BothServers servers) : IAsyncDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Grains_correct_their_bad_states_in_any_order_but_not_with_a_taken_value()
     {
         await _cluster.AddAccountSilo();
