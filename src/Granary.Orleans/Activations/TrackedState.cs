@@ -86,11 +86,11 @@ internal sealed class TrackedState<T>(GranaryGrainStorage storage, string name, 
 
     public override bool Exists { get => Memory.RecordExists; set => Memory.RecordExists = value; }
 
-    public override ReadOnlyMemory<byte> Serialize() => Storage.Serialize(Memory.State);
+    public override ReadOnlyMemory<byte> Serialize() => Storage.SerializeContent(Memory);
 
-    public override void Reset() => Memory.State = Storage.New<T>();
+    public override void Reset() => GranaryGrainStorage.Fill(Memory, Storage.New<T>());
 
-    public override void Restore(byte[] value) => Memory.State = Storage.Deserialize<T>(value);
+    public override void Restore(byte[] value) => GranaryGrainStorage.Fill(Memory, Storage.Deserialize<T>(value));
 
     public override Task ReadAgain() => Storage.ReadStored(Name, Grain, Memory, CancellationToken.None);
 

@@ -28,6 +28,9 @@ internal readonly partial record struct Header(int Start, string? Id, string? Ty
     /// <summary>The dimensions of an empty array that has several, such as <c>0x3</c>.</summary>
     public const string Lengths = "Lengths";
 
+    /// <summary>At the root, the number of the application's last <see cref="StateUpgrade"/>.</summary>
+    public const string Upgrades = "Upgrades";
+
     public static string Annotation(string name, string value) => $", {name}={value}";
 
     public static Header Of(int start, string? id, string? annotatedName)
@@ -48,6 +51,9 @@ internal readonly partial record struct Header(int Start, string? Id, string? Ty
     public static bool HasFormat(ReadOnlySpan<byte> text) =>
         FormatAtStart().IsMatch(Encoding.UTF8.GetString(text[..Math.Min(text.Length, 2048)]));
 
+    /// <summary>Removes the annotations with IDs of another text. The collection then is a copy of its items.</summary>
+    public static string WithoutSharing(string annotatedName) => Sharing().Replace(annotatedName, "");
+
     public string? Find(string annotation)
     {
         var start = Annotations?.IndexOf($" {annotation}=", StringComparison.Ordinal) ?? -1;
@@ -59,4 +65,7 @@ internal readonly partial record struct Header(int Start, string? Id, string? Ty
 
     [GeneratedRegex($", (?:{Format}|{Comparer}|{Shared}|{Wraps}|{Fields}|{Lengths})=")]
     private static partial Regex FirstAnnotation();
+
+    [GeneratedRegex($", (?:{Shared}|{Wraps})=[^,]*")]
+    private static partial Regex Sharing();
 }

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
 using Granary.Orleans.Serialization.JsonNet;
+using Granary.Orleans.Serialization.Objects;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Storage;
 
 namespace Granary.Orleans.Serialization;
@@ -20,18 +22,27 @@ namespace Granary.Orleans.Serialization;
 internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProvider services) : IGrainStorageSerializer
 {
     private readonly ConcurrentDictionary<Type, StateType> _states = new();
-    private readonly TypeCodecs _codecs = new(settings, services);
-    private readonly TypeNames _names = new(settings, services);
+    private readonly ILookup<Type, StateUpgrade> _upgrades =
+        services.GetServices<StateUpgrade>().OrderBy(static one => one.Version).ToLookup(static one => one.Type);
 
-    public BinaryData Serialize<T>(T? input)
+    public TypeCodecs Codecs { get; } = new(settings, services);
+
+    public TypeNames Names { get; } = new(settings, services);
+
+    public BinaryData Serialize<T>(T? input) => Serialize(input, replaced: null);
+
+    /// <summary>Writes a state that may have taken the place of one with unknown members.</summary>
+    public BinaryData Serialize<T>(T? input, UnknownMembers? replaced)
     {
         var state = Describe(typeof(T));
-        if (state.Problems is [var problem, ..])
+        var unknown = UnknownMembers.Of(input) ?? (replaced is not null && replaced.Owner == input?.GetType() ? replaced : null);
+        if ((state.Problems is [var first, ..] ? first : unknown?.Obstacle) is { } problem)
         {
             throw new InvalidOperationException($"The state {typeof(T)} was not saved. {problem}");
         }
 
-        var (text, isCertain) = LargeStack.Run((state, input), static call => StateWriter.Write(call.state, call.input));
+        var (text, isCertain) = LargeStack.Run(
+            (state, input, unknown), static call => StateWriter.Write(call.state, call.input, call.unknown));
         if (!isCertain)
         {
             Verify(state, text);
@@ -51,7 +62,7 @@ internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProv
     }
 
     public StateType Describe(Type type) =>
-        _states.GetOrAdd(type, static (type, self) => new StateType(type, self._codecs, self._names), this);
+        _states.GetOrAdd(type, static (type, self) => new StateType(type, self.Codecs, self.Names, [.. self._upgrades[type]]), this);
 
     private static void Verify(StateType state, byte[] text)
     {
@@ -91,5 +102,7 @@ internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProv
     }
 
     private static object? ReadStrict(StateType state, ReadOnlyMemory<byte> text, List<SkippedMember>? skipped) =>
-        LargeStack.Run((state, text, skipped), static call => StateReader.Read(call.state, call.text, call.skipped));
+        LargeStack.Run(
+            (state, text: StateUpgrade.ApplyAll(state, text), skipped),
+            static call => StateReader.Read(call.state, call.text, call.skipped));
 }

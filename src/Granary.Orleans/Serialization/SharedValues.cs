@@ -105,6 +105,8 @@ internal sealed class SharedValues(TypeNames names, SharedValues? visible, bool 
     /// <summary>Notes a read-only view, which must stay connected to its collection if the state has that too.</summary>
     public void AddView(WrittenValue view, object inner) => (_views ??= []).Add((view, inner));
 
+    public string NextId() => (++_lastId).ToString(CultureInfo.InvariantCulture);
+
     public byte[] Complete(ReadOnlySpan<byte> text)
     {
         foreach (var (view, inner) in _views ?? [])
@@ -185,6 +187,4 @@ internal sealed class SharedValues(TypeNames names, SharedValues? visible, bool 
         HasReferenceToFlattened |= written.IsFlattened;
         return written.Id ??= written.Start == 0 ? RootId : NextId();
     }
-
-    private string NextId() => (++_lastId).ToString(CultureInfo.InvariantCulture);
 }

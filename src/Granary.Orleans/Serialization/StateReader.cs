@@ -1,4 +1,6 @@
+using System.Runtime.InteropServices;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using Granary.Orleans.Serialization.Collections;
 using Granary.Orleans.Serialization.Objects;
 using Granary.Orleans.Serialization.Values;
@@ -7,7 +9,7 @@ namespace Granary.Orleans.Serialization;
 
 /// <summary>One read of a state. It reads each value's markers, chooses its codec, and resolves references.</summary>
 /// <remarks>The target of a reference may lie ahead, or in a member that the read passes over. It is then found by its offset.</remarks>
-internal sealed class StateReader
+internal sealed partial class StateReader
 {
     private static readonly JsonReaderOptions Options = new() { MaxDepth = int.MaxValue, AllowTrailingCommas = true };
 
@@ -15,6 +17,10 @@ internal sealed class StateReader
     private Dictionary<string, (object? Value, int Start)>? _values;
     private Dictionary<string, int>? _targets;
     private List<Action>? _repairs;
+    private UnknownText? _unknown;
+
+    // Why a write would lose unknown members.
+    private string? _obstacle;
 
     // The offset at which the current Utf8JsonReader has started.
     private int _origin;
@@ -59,6 +65,11 @@ internal sealed class StateReader
             // Throws if anything follows.
             json.Read();
             reader._repairs?.ForEach(static repair => repair());
+            if (reader._obstacle is { } obstacle)
+            {
+                UnknownMembers.AddTo(value is null or ValueType ? throw new FormatException(obstacle) : value).Obstacle = obstacle;
+            }
+
             return value;
         }
         catch (Exception failure) when (LargeStack.IsOfData(failure))
@@ -166,10 +177,8 @@ internal sealed class StateReader
     {
         if (!TryFind(id, out var value))
         {
-            _targets ??= FindTargets();
-            var start = _targets.GetValueOrDefault(id, -1);
             References++;
-            value = start >= 0 ? ReadAt(start, declared, initial) : throw new FormatException($"Not exactly one object has the $id {id}.");
+            value = ReadAt(TargetOf(id), declared, initial);
         }
 
         return value is null || declared.Type.IsInstanceOfType(value)
@@ -177,8 +186,41 @@ internal sealed class StateReader
             : throw new FormatException($"The $ref {id} points to a {value.GetType()}, which is no {declared.Type}.");
     }
 
+    /// <summary>Keeps a member that an object's class lacks for the next write.</summary>
+    public void Keep(object instance, string name, int offset)
+    {
+        var value = ElementAt(offset);
+        var hasFieldsElsewhere = JsonMarshal.GetRawUtf8Value(value).IndexOf(", Fields="u8) >= 0 && FieldsElsewhere().IsMatch($"{value}");
+        if (instance is not ValueType && !hasFieldsElsewhere)
+        {
+            UnknownMembers.AddTo(instance).Add(name, value, _unknown ??= new UnknownText(this));
+        }
+        else if (!HasProperties)
+        {
+            var member = $"{instance.GetType().FullName!.Split('[')[0].Replace('+', '.')}.{name}";
+            _obstacle ??= $"Another release has stored {member}, which this one can neither use nor keep. Deploy that release, or drop " +
+                $"the member with silo.AddGranaryRemoval(\"{member}\").";
+        }
+    }
+
+    /// <summary>Returns the text of the object that has an ID.</summary>
+    public JsonElement DefinitionOf(string id) => ElementAt(TargetOf(id));
+
     /// <summary>Runs an action when all objects are complete.</summary>
     public void Repair(Action action) => (_repairs ??= []).Add(action);
+
+    [GeneratedRegex($"\"\\$type\":\\s*\"[^\"]*, {Header.Fields}=[0-9]")]
+    private static partial Regex FieldsElsewhere();
+
+    private int TargetOf(string id) => (_targets ??= FindTargets()).GetValueOrDefault(id, -1) is >= 0 and var start
+        ? start
+        : throw new FormatException($"Not exactly one object has the $id {id}.");
+
+    private JsonElement ElementAt(int offset)
+    {
+        var json = new Utf8JsonReader(_text.Span[offset..], Options);
+        return JsonElement.ParseValue(ref json);
+    }
 
     private ReadOnlySpan<byte> Next(in Utf8JsonReader json) => _text.Span[(_origin + (int)json.BytesConsumed)..].TrimStart(", \t\r\n"u8);
 
@@ -203,6 +245,13 @@ internal sealed class StateReader
             {
                 throw new FormatException($"It has the format {format} of a later release. Upgrade Granary.Orleans.");
             }
+
+            if (StateUpgrade.VersionOf(header) is var version && version > State.Version)
+            {
+                throw new FormatException(
+                    $"It has been upgraded to version {version}, and this silo knows version {State.Version}. Deploy a release that has " +
+                    $"that call of AddGranaryUpgrade<{TypeOrigin.ShortName(State.Type)}>.");
+            }
         }
 
         if (id is not null && _values?.TryGetValue(id, out var known) == true)
@@ -223,7 +272,7 @@ internal sealed class StateReader
         }
 
         // Json.NET names a nullable struct as such.
-        var type = State.Names.Find(name) is { } named ? Nullable.GetUnderlyingType(named) ?? named : null;
+        var type = State.Names.Find(name, declared.Type) is { } named ? Nullable.GetUnderlyingType(named) ?? named : null;
         var codec = type == declared.Type ? declared : null;
         codec ??= type is null || type.ContainsGenericParameters ? null : State.Codecs.OfValue(type);
         var fits = codec is not null && declared.Type.IsAssignableFrom(codec.DefaultType);

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Granary.Orleans.Serialization.JsonNet;
+using Granary.Orleans.Serialization.Values;
 
 namespace Granary.Orleans.Serialization;
 
@@ -7,17 +8,19 @@ namespace Granary.Orleans.Serialization;
 internal sealed class StateType
 {
     // A generic class can declare ever deeper constructions of itself.
-    private const int MaxGenericDepth = 8;
+    public const int MaxGenericDepth = 8;
 
     private readonly ConcurrentDictionary<(Type Actual, Type Declared), bool> _allowed = new();
     private readonly Dictionary<Type, TypeCodec> _declared = [];
 
-    public StateType(Type type, TypeCodecs codecs, TypeNames names)
+    public StateType(Type type, TypeCodecs codecs, TypeNames names, StateUpgrade[] upgrades)
     {
+        Upgrades = upgrades;
         Codecs = codecs;
         Names = names;
         Root = codecs.Of(type);
-        Problems = Visit(isRequiredOnly: true);
+        Problems = [.. Visit(isRequiredOnly: true), .. ProblemsOfUpgrades()];
+        RootAnnotations = Header.Annotation(Header.Format, "2") + (Version == 0 ? "" : Header.Annotation(Header.Upgrades, $"{Version}"));
         Visit(isRequiredOnly: false);
     }
 
@@ -27,6 +30,13 @@ internal sealed class StateType
 
     /// <summary>False if a converter or the application's resolver decides what the text has.</summary>
     public bool IsOfFields => Root is not ConvertedCodec;
+
+    /// <summary>The application's functions, in the order of their versions.</summary>
+    public StateUpgrade[] Upgrades { get; }
+
+    public int Version => Upgrades.Length;
+
+    public string RootAnnotations { get; }
 
     public TypeCodecs Codecs { get; }
 
@@ -42,10 +52,25 @@ internal sealed class StateType
     public bool Allows(Type actual, Type declared) =>
         _allowed.GetOrAdd((actual, declared), static (types, self) => self.Decide(types.Actual, types.Declared), this);
 
-    private static int GenericDepthOf(Type type)
+    public static int GenericDepthOf(Type type)
     {
         Type[] inner = type.HasElementType ? [type.GetElementType()!] : type.GenericTypeArguments;
         return 1 + inner.Select(GenericDepthOf).DefaultIfEmpty().Max();
+    }
+
+    private IEnumerable<string> ProblemsOfUpgrades()
+    {
+        var name = TypeOrigin.ShortName(Type);
+        var versions = Upgrades.Select(static one => one.Version);
+        if (!versions.SequenceEqual(Enumerable.Range(1, Version)))
+        {
+            yield return $"{name} has upgrades to the versions {string.Join(", ", versions)}. Declare each version from 1 on exactly once.";
+        }
+
+        if (Version > 0 && ((Root as NullableCodec)?.Underlying ?? Root) is ConvertedCodec or RawJsonCodec)
+        {
+            yield return $"{name} cannot have an upgrade, because its text has no place for a version. Let its converter read both forms.";
+        }
     }
 
     private bool Decide(Type actual, Type declared)

@@ -17,7 +17,7 @@ internal sealed class StateTypeCheck(GrainModels grains, IOptionsMonitor<Granary
             foreach (var state in grain.States.Where(static one => !one.Type.ContainsGenericParameters))
             {
                 var isOurs = grains.StorageKindOf(state.Storage) == StorageKind.Granary;
-                if (isOurs && options.Get(state.Storage).GrainStorageSerializer is JsonStateSerializer serializer)
+                if (isOurs && options.Get(grains.StoredNameOf(state.Storage)).GrainStorageSerializer is JsonStateSerializer serializer)
                 {
                     errors.AddRange(serializer.Describe(state.Type).Problems.Select(problem => $"In a state of {grain.Class}, {problem}"));
                 }

@@ -17,8 +17,6 @@ internal sealed class StateWriter
     private const int MaxBytes = 512 << 20;
     private const int MaxKeptBytes = 256 << 10;
 
-    private static readonly string FormatAnnotation = Header.Annotation(Header.Format, "2");
-
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? _spareBuffer;
 
@@ -58,17 +56,23 @@ internal sealed class StateWriter
 
     public bool IsInObject { get; set; }
 
+    /// <summary>The unknown members of the root, which may be those of an object that it has replaced.</summary>
+    public UnknownMembers? OfRoot { get; private init; }
+
+    /// <summary>Whether the innermost object that has begun is the state itself.</summary>
+    public bool IsAtRoot => _depth == 1;
+
     private int Position => _buffer.WrittenCount + Json.BytesPending;
 
-    public static (byte[] Text, bool IsCertain) Write(StateType state, object? value)
+    public static (byte[] Text, bool IsCertain) Write(StateType state, object? value, UnknownMembers? unknown)
     {
         var shared = new SharedValues(state.Names, visible: null, mayFlatten: true);
-        var written = Write(state, value, shared, skipsHidden: false);
+        var written = Write(state, value, unknown, shared, skipsHidden: false);
         var mayFlatten = !shared.HasReferenceToFlattened;
         if (!mayFlatten)
         {
             shared = new SharedValues(state.Names, visible: null, mayFlatten);
-            written = Write(state, value, shared, skipsHidden: false);
+            written = Write(state, value, unknown, shared, skipsHidden: false);
         }
 
         if (!shared.HasReferenceIntoHidden)
@@ -78,8 +82,8 @@ internal sealed class StateWriter
 
         // Json.NET would miss the target of a reference. So the hidden places refer to such objects, even ahead.
         var visible = new SharedValues(state.Names, visible: null, mayFlatten);
-        Write(state, value, visible, skipsHidden: true);
-        return (Write(state, value, new SharedValues(state.Names, visible, mayFlatten), skipsHidden: false).Text, false);
+        Write(state, value, unknown, visible, skipsHidden: true);
+        return (Write(state, value, unknown, new SharedValues(state.Names, visible, mayFlatten), skipsHidden: false).Text, false);
     }
 
     public void Write(object? value, TypeCodec declared, StoredField? field = null)
@@ -195,7 +199,8 @@ internal sealed class StateWriter
         return new InvalidOperationException($"The state {State.Type} was not saved, because {place} cannot be stored. {reason}");
     }
 
-    private static (byte[] Text, bool IsCertain) Write(StateType state, object? value, SharedValues shared, bool skipsHidden)
+    private static (byte[] Text, bool IsCertain) Write(
+        StateType state, object? value, UnknownMembers? unknown, SharedValues shared, bool skipsHidden)
     {
         // A converter or a getter may write another state meanwhile.
         var buffer = _spareBuffer ?? new ArrayBufferWriter<byte>(4096);
@@ -208,7 +213,7 @@ internal sealed class StateWriter
             SkipValidation = true,
         };
         using var json = new Utf8JsonWriter(buffer, options);
-        var writer = new StateWriter(state, buffer, json, shared) { SkipsHidden = skipsHidden };
+        var writer = new StateWriter(state, buffer, json, shared) { SkipsHidden = skipsHidden, OfRoot = unknown };
         writer.WriteRoot(value);
         json.Flush();
         var text = shared.Complete(buffer.WrittenSpan);
@@ -221,7 +226,7 @@ internal sealed class StateWriter
     private void WriteRoot(object? value)
     {
         var declared = State.Root is NullableCodec nullable ? nullable.Underlying : State.Root;
-        var takesMarkers = !declared.IsExact || declared is ObjectCodec or CollectionCodec or OwnCollectionCodec;
+        var takesMarkers = !declared.IsExact || State.Version > 0 || declared is ObjectCodec or CollectionCodec or OwnCollectionCodec;
         if (value is null || !takesMarkers)
         {
             Write(value, State.Root);
@@ -230,7 +235,7 @@ internal sealed class StateWriter
 
         var codec = CodecOf(value, declared);
         RequireAllowed(codec.DefaultType, declared);
-        codec.Write(this, value, new Slot(declared, IsTyped: true, Field: null) { Annotations = FormatAnnotation });
+        codec.Write(this, value, new Slot(declared, IsTyped: true, Field: null) { Annotations = State.RootAnnotations });
     }
 
     private TypeCodec CodecOf(object value, TypeCodec declared)
@@ -271,6 +276,11 @@ internal sealed class StateWriter
                 : type.IsVisible ? "Declare the member with that type" : "The type is private to .NET. Store its data in a record";
             throw Refusal($"It has a value of the type {type}, which the state does not declare and Orleans does not allow. " +
                 $"{remedy}, or exclude it with [JsonIgnore].");
+        }
+
+        if (State.Names.IsRenamed(type) && State.Names.Find(State.Names.Of(type), declared.Type) is var read && read != type)
+        {
+            throw Refusal($"{type} is stored under its earlier name, which {read} has now. Give that class another name.");
         }
     }
 }

@@ -13,11 +13,46 @@ internal sealed partial class TypeNames(JsonNetSettings settings, IServiceProvid
 {
     private readonly ConcurrentDictionary<Type, string> _names = new();
     private readonly ConcurrentDictionary<string, Type> _types = new();
+    private volatile Dictionary<Type, string> _stored = [];
+    private volatile Dictionary<string, Type[]> _successors = [];
 
     /// <summary>An application's own binder decides alone which types are allowed.</summary>
     public bool HasOwnBinder => settings.HasOwnBinder;
 
-    public string Of(Type type) => _names.GetOrAdd(type, static (type, all) => AssemblyDetails().Replace(all.NameOf(type), ""), settings);
+    /// <summary>Returns the name under which a type is stored, which is the first that it has had.</summary>
+    public string Of(Type type) => _stored.GetValueOrDefault(type) ?? CurrentNameOf(type);
+
+    public string CurrentNameOf(Type type) =>
+        _names.GetOrAdd(type, static (type, all) => AssemblyDetails().Replace(all.NameOf(type), ""), settings);
+
+    public bool IsRenamed(Type type) => _stored.ContainsKey(type);
+
+    /// <summary>Sets the names that types have had. It runs before the first read.</summary>
+    /// <param name="stored">The name to write, for each type whose current one differs.</param>
+    /// <param name="former">All names to read for it.</param>
+    public void UseStoredNames(Dictionary<Type, string> stored, IEnumerable<(string Name, Type Type)> former)
+    {
+        _stored = stored;
+        _successors = former.GroupBy(static one => one.Name, static one => one.Type)
+            .ToDictionary(static types => types.Key, static types => types.ToArray());
+    }
+
+    /// <summary>Returns the type that a name means in a member of a type, or null. It may not fit, or not be allowed.</summary>
+    public Type? Find(string name, Type declared)
+    {
+        if (_successors.Count == 0 || _successors.GetValueOrDefault(AssemblyDetails().Replace(name, "")) is not { } successors)
+        {
+            return Find(name);
+        }
+
+        var named = Find(name);
+        if (named?.IsAssignableTo(declared) == true)
+        {
+            return named;
+        }
+
+        return successors.Contains(declared) ? declared : Array.Find(successors, declared.IsAssignableFrom) ?? named;
+    }
 
     /// <summary>Returns null if the name is unknown. The type may not be allowed.</summary>
     public Type? Find(string name)
@@ -32,7 +67,7 @@ internal sealed partial class TypeNames(JsonNetSettings settings, IServiceProvid
     }
 
     public bool IsAllowedByOrleans(Type type) =>
-        settings.Bind(HasOwnBinder ? Of(type) : RuntimeTypeNameFormatter.Format(type)) == type;
+        settings.Bind(HasOwnBinder ? CurrentNameOf(type) : RuntimeTypeNameFormatter.Format(type)) == type;
 
     public bool IsForbidden(Type type)
     {

@@ -8,7 +8,9 @@ internal static class TypeOrigin
 {
     private static readonly ConcurrentDictionary<Assembly, bool> FrameworkAssemblies = new();
 
-    public static bool IsFramework(Type type) => FrameworkAssemblies.GetOrAdd(type.Assembly, static assembly =>
+    public static bool IsFramework(Type type) => IsFramework(type.Assembly);
+
+    public static bool IsFramework(Assembly owner) => FrameworkAssemblies.GetOrAdd(owner, static assembly =>
         assembly.GetCustomAttribute<AssemblyCompanyAttribute>()?.Company.StartsWith("Microsoft", StringComparison.Ordinal) == true);
 
     public static bool IsOrleans(Type type) =>

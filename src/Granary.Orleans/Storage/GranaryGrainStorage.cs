@@ -1,6 +1,8 @@
 using Granary.Client;
 using Granary.Orleans.Activations;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Serialization;
+using Granary.Orleans.Serialization.Objects;
 using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Configuration;
@@ -33,6 +35,13 @@ internal sealed class GranaryGrainStorage(
     /// <summary>Returns the prefix of all grain state of a service.</summary>
     public static string PrefixOf(string serviceId) => $"orleans/{Uri.EscapeDataString(serviceId)}/storage/";
 
+    /// <summary>Gives a grain's state object what was read, or a new state.</summary>
+    public static void Fill<T>(IGrainState<T> grainState, T? content)
+    {
+        grainState.State = content;
+        UnknownMembers.Pass(content, grainState);
+    }
+
     public string? ServedName => units is null ? null : name;
 
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -49,7 +58,7 @@ internal sealed class GranaryGrainStorage(
     {
         if (await Read(KeyOf(stateName, grainId), cancellationToken) is { } stored)
         {
-            grainState.State = Deserialize<T>(stored.Value);
+            Fill(grainState, Deserialize<T>(stored.Value));
             grainState.ETag = ETags.Of(stored.ModRevision);
             grainState.RecordExists = true;
         }
@@ -72,7 +81,7 @@ internal sealed class GranaryGrainStorage(
     {
         var key = KeyOf(stateName, grainId);
         var guarded = new StoreWrite(key, ValueBytes: 0) { If = guards };
-        grainState.ETag = ETags.Of(await Put(key, grainState.ETag, Serialize(grainState.State), guarded, cancellationToken));
+        grainState.ETag = ETags.Of(await Put(key, grainState.ETag, SerializeContent(grainState), guarded, cancellationToken));
         grainState.RecordExists = true;
     }
 
@@ -149,6 +158,11 @@ internal sealed class GranaryGrainStorage(
 
     public ReadOnlyMemory<byte> Serialize<T>(T state) => options.GrainStorageSerializer.Serialize(state).ToMemory();
 
+    /// <summary>Also writes the members that the stored state had and its class lacks, even if the grain has replaced the object.</summary>
+    public ReadOnlyMemory<byte> SerializeContent<T>(IGrainState<T> grainState) => options.GrainStorageSerializer is JsonStateSerializer own
+        ? own.Serialize(grainState.State, UnknownMembers.Of(grainState)).ToMemory()
+        : Serialize(grainState.State);
+
     /// <summary>Returns the state of a grain that has stored none.</summary>
     public T New<T>() => activators.GetActivator<T>().Create();
 
@@ -163,7 +177,7 @@ internal sealed class GranaryGrainStorage(
 
     private void Reset<T>(IGrainState<T> grainState)
     {
-        grainState.State = New<T>();
+        Fill(grainState, New<T>());
         grainState.ETag = null;
         grainState.RecordExists = false;
     }

@@ -40,7 +40,10 @@ internal sealed class OwnCollectionCodec : TypeCodec
 
     public override IEnumerable<TypePart> Parts => [.. _fields.Parts, new TypePart(Items, IsRequired: false)];
 
-    private CollectionCodec Items => (CollectionCodec)_codecs.Of(_items);
+    /// <summary>The codec of its fields.</summary>
+    public ObjectCodec Fields => _fields;
+
+    public CollectionCodec Items => (CollectionCodec)_codecs.Of(_items);
 
     private bool HasOnlyItems => _description is { Inherited: not null, Fields.Length: 1 };
 

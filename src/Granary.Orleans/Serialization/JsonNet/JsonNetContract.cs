@@ -96,6 +96,7 @@ internal sealed record JsonNetContract(
             IsSet = property.Writable || contract.CreatorParameters.GetClosestMatchProperty(property.PropertyName!) is not null,
             RefusesNull = required == Required.DisallowNull && !property.PropertyType!.IsValueType,
             ShouldWrite = property.ShouldSerialize ?? property.GetIsSpecified,
+            IsRequired = required is Required.Always or Required.AllowNull,
             WhenAbsent = whenAbsent,
             CreateCodec = hasConverter ? type => new ConvertedCodec(type, codecs, property) { IsOfConverter = true } : null,
         };
@@ -117,6 +118,8 @@ internal sealed class VisibleMember(MemberInfo member, string name, Type type)
     public bool IsSet { get; init; }
 
     public bool RefusesNull { get; init; }
+
+    public bool IsRequired { get; init; }
 
     /// <summary>The class's method such as <c>ShouldSerializeName</c>, or null.</summary>
     public Predicate<object>? ShouldWrite { get; init; }

@@ -15,10 +15,11 @@ internal sealed class ObjectCodec : TypeCodec
     private const int MaxMembersOnStack = 32;
 
     private readonly StoredMember[] _members;
-    private readonly Dictionary<string, int> _byName = [];
-    private readonly Dictionary<string, int> _byStem = [];
     private readonly bool _isReference;
     private readonly bool _hasLogic;
+    private Dictionary<string, int> _byName = [];
+    private Dictionary<string, int> _byStem = [];
+    private HashSet<string> _removedStems = [];
 
     public ObjectCodec(ObjectDescription description, TypeCodecs codecs)
         : base(description.Type)
@@ -29,12 +30,7 @@ internal sealed class ObjectCodec : TypeCodec
         _isReference = !Type.IsValueType;
         _hasLogic = description.Creator is not null || _members.Length > description.Fields.Length
             || Array.Exists(description.Fields, static field => field.Getter is not null);
-        foreach (var (index, member) in _members.Index().OrderBy(static one => one.Item is ShownProperty))
-        {
-            _byName.TryAdd(member.Name, index);
-            _byName.TryAdd((member as StoredField)?.OwnName ?? member.Name, index);
-            _byStem.TryAdd(TypeFields.Stem(member.Name), index);
-        }
+        UseStoredNames([], removed: []);
     }
 
     public ObjectDescription Description { get; }
@@ -43,6 +39,32 @@ internal sealed class ObjectCodec : TypeCodec
 
     /// <summary>The dictionary that takes unknown members, or null.</summary>
     private ExtensionMembers? Extension { get; }
+
+    /// <summary>Sets the names that members have had. It runs before the first read.</summary>
+    /// <param name="stored">By a member's current name, the one in the text if that differs.</param>
+    /// <param name="removed">The names of the members that the next write drops.</param>
+    public void UseStoredNames(Dictionary<string, string> stored, IEnumerable<string> removed)
+    {
+        Dictionary<string, int> byName = [];
+        Dictionary<string, int> byStem = [];
+        var members = _members.Index().OrderBy(static one => one.Item is ShownProperty).ToList();
+        foreach (var (index, member) in members.Where(one => stored.ContainsKey(one.Item.Name)))
+        {
+            member.StoreAs(stored[member.Name]);
+            byName.TryAdd(stored[member.Name], index);
+            byStem.TryAdd(TypeFields.Stem(stored[member.Name]), index);
+        }
+
+        // An upgrade or a correction may use the current name.
+        foreach (var (index, member) in members)
+        {
+            byName.TryAdd(member.Name, index);
+            byName.TryAdd((member as StoredField)?.OwnName ?? member.Name, index);
+            byStem.TryAdd(TypeFields.Stem(member.Name), index);
+        }
+
+        (_byName, _byStem, _removedStems) = (byName, byStem, [.. removed.Select(TypeFields.Stem)]);
+    }
 
     public override void Write(StateWriter writer, object value, in Slot slot)
     {
@@ -68,6 +90,7 @@ internal sealed class ObjectCodec : TypeCodec
         }
 
         Extension?.Write(writer, value);
+        (writer.IsAtRoot && writer.OfRoot?.Owner == Type ? writer.OfRoot : UnknownMembers.Of(identity))?.Write(writer);
         if (writer.Deferred is { } collections && !writer.SkipsHidden)
         {
             writer.IsHidden = true;
@@ -95,15 +118,19 @@ internal sealed class ObjectCodec : TypeCodec
 
         var outer = reader.Field;
         Span<int> found = _members.Length <= MaxMembersOnStack ? stackalloc int[_members.Length] : new int[_members.Length];
-        List<(string Name, int Offset)>? unknown = Extension is null ? null : [];
-        var fields = ReadMembers(ref json, reader, instance, found, unknown);
+        List<(string Name, int Offset)>? unknown = null;
+        var fields = ReadMembers(ref json, reader, instance, found, ref unknown);
         if (fields < Description.Fields.Length || (_hasLogic && Description.HasExcludedFields) || reader.Skipped is not null)
         {
             new ObjectCompletion(Description, reader, instance, found.ToArray()).Run();
         }
 
         reader.Field = outer;
-        Extension?.Add(reader, instance, unknown!);
+        if (unknown is not null)
+        {
+            Keep(reader, instance, unknown);
+        }
+
         Description.Inherited?.Complete(reader, instance, hasFields: true);
         Description.Callbacks.EndRead(reader, instance);
         return instance;
@@ -111,7 +138,7 @@ internal sealed class ObjectCodec : TypeCodec
 
     // Returns how many fields it has read.
     private int ReadMembers(
-        ref Utf8JsonReader json, StateReader reader, object instance, scoped Span<int> found, List<(string Name, int Offset)>? unknown)
+        ref Utf8JsonReader json, StateReader reader, object instance, scoped Span<int> found, ref List<(string Name, int Offset)>? unknown)
     {
         // Json.NET's text names no comparer, so a collection must wait for the constructor that gives it one.
         var defersCollections = reader.HasProperties && Description.Creator is not null;
@@ -124,7 +151,7 @@ internal sealed class ObjectCodec : TypeCodec
             json.Read();
             if (index < 0)
             {
-                PassOver(ref json, reader, name, found, unknown);
+                PassOver(ref json, reader, name, found, ref unknown);
                 continue;
             }
 
@@ -176,21 +203,41 @@ internal sealed class ObjectCodec : TypeCodec
 
     // A name may differ in case, or belong to a field or property that the class has replaced with the other.
     private void PassOver(
-        ref Utf8JsonReader json, StateReader reader, string name, scoped Span<int> found, List<(string Name, int Offset)>? unknown)
+        ref Utf8JsonReader json, StateReader reader, string name, scoped Span<int> found, ref List<(string Name, int Offset)>? unknown)
     {
         var offset = reader.OffsetOf(json);
         json.Skip();
-        if (_byStem.TryGetValue(TypeFields.Stem(name), out var index) && found[index] == Absent && !Description.IsIgnored(name))
+        var stem = TypeFields.Stem(name);
+        if (_byStem.TryGetValue(stem, out var index) && found[index] == Absent && !Description.IsIgnored(name))
         {
             found[index] = offset;
+            return;
         }
-        else if (unknown is not null && !name.StartsWith("$fields", StringComparison.Ordinal))
+
+        var isMarker = name.StartsWith("$fields", StringComparison.Ordinal) || (Extension is null && name.StartsWith('$'));
+        var isDropped = isMarker || _removedStems.Contains(stem) || (Extension is null && Description.IsExcluded(name));
+        if (!isDropped)
         {
-            unknown.Add((name, offset));
+            (unknown ??= []).Add((name, offset));
         }
-        else
+
+        if (isDropped || Extension is null)
         {
             reader.Skipped?.Add(new SkippedMember(offset, IsComputed: false));
+        }
+    }
+
+    private void Keep(StateReader reader, object instance, List<(string Name, int Offset)> unknown)
+    {
+        if (Extension is not null)
+        {
+            Extension.Add(reader, instance, unknown);
+            return;
+        }
+
+        foreach (var (name, offset) in unknown)
+        {
+            reader.Keep(instance, name, offset);
         }
     }
 }

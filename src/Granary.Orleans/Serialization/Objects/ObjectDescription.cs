@@ -82,6 +82,10 @@ internal sealed class ObjectDescription
     /// <summary>Whether a name is that of a member which Json.NET leaves out.</summary>
     public bool IsIgnored(string name) => _ignored.Contains(name);
 
+    /// <summary>Whether a name is that of a member which the class has, and does not store.</summary>
+    public bool IsExcluded(string name) => IsIgnored(name) || (HasExcludedFields && TypeFields.Of(Type).Any(field =>
+        TypeFields.Stem(TypeFields.SourceName(field)) == TypeFields.Stem(name) && !Array.Exists(Fields, one => one.Info == field)));
+
     /// <summary>Returns a new object. Its initializers have run if it has a constructor without parameters.</summary>
     public object Create() => _constructor is null
         ? RuntimeHelpers.GetUninitializedObject(Type)

@@ -7,10 +7,11 @@ namespace Granary.Orleans.Serialization.Objects;
 /// <summary>A member of an object's text: a <see cref="StoredField"/> or a <see cref="ShownProperty"/>.</summary>
 internal abstract class StoredMember(ObjectDescription owner, string name, Type type, VisibleMember? visible)
 {
-    /// <summary>Its name in the text.</summary>
+    /// <summary>Its name by the source code and its attributes.</summary>
     public string Name => name;
 
-    public JsonEncodedText EncodedName { get; } = JsonEncodedText.Encode(name, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
+    /// <summary>Its name in the text, which is the first that it has had.</summary>
+    public JsonEncodedText EncodedName { get; private set; } = Encode(name);
 
     public Type Type => type;
 
@@ -23,4 +24,8 @@ internal abstract class StoredMember(ObjectDescription owner, string name, Type 
 
     /// <summary>Writes its name and value, unless it is left out.</summary>
     public abstract void Write(StateWriter writer, object instance);
+
+    public void StoreAs(string storedName) => EncodedName = Encode(storedName);
+
+    private static JsonEncodedText Encode(string name) => JsonEncodedText.Encode(name, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
 }

@@ -1,0 +1,91 @@
+using System.Text.RegularExpressions;
+using Orleans.Storage;
+
+namespace Granary.Orleans.Tests.Models;
+
+/// <summary>A release writes the members again that only a later one knows.</summary>
+public sealed partial class UnknownMemberTests
+{
+    private static readonly IGrainStorageSerializer Serializer = StateSerializers.Of(StateSerializers.BuildSilo());
+
+    [Fact]
+    public void References_lead_into_unknown_members_out_of_them_and_between_them()
+    {
+        var (known, hidden, shared) = (new Node { Name = "known" }, new Node { Name = "hidden" }, new Node { Name = "shared" });
+        int[] pair = [1, 2];
+        hidden.Next = hidden;
+        var state = new Later { Early = [known, hidden, shared], Nodes = [known, shared], Late = [hidden], Left = pair, Right = pair };
+
+        var older = As<Earlier>(state);
+        older.Nodes[0].Name = "changed";
+        older.Nodes.RemoveAt(1);
+        var read = As<Later>(As<Earlier>(older));
+
+        Assert.Equal(["changed", "hidden", "shared"], read.Early.Select(static one => one.Name));
+        Assert.Same(read.Early[0], Assert.Single(read.Nodes));
+        Assert.Same(read.Early[1], read.Late[0]);
+        Assert.Same(read.Late[0], read.Late[0].Next);
+        Assert.Equal([1, 2, 1, 2], [.. read.Left, .. read.Right]);
+    }
+
+    [Fact]
+    public void The_unknown_member_of_a_struct_makes_the_state_read_only()
+    {
+        var read = Serializer.Deserialize<Earlier>(Retype<Earlier>(new Earlier(), "\"Amount\":0", "\"Amount\":5,\"Currency\":\"EUR\""))!;
+
+        Assert.Equal(5, read.Price.Amount);
+        var refusal = Assert.Throws<InvalidOperationException>(() => Serializer.Serialize(read));
+        Assert.Contains($"AddGranaryRemoval(\"{typeof(UnknownMemberTests)}.Money.Currency\")", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void An_excluded_member_is_not_kept()
+    {
+        var read = Serializer.Deserialize<Earlier>(Retype<Earlier>(new Earlier(), "\"Nodes\"", "\"Token\":\"secret\",\"Nodes\""));
+
+        Assert.DoesNotContain("secret", $"{Serializer.Serialize(read)}", StringComparison.Ordinal);
+    }
+
+    private static T As<T>(object state) => Serializer.Deserialize<T>(Retype<T>(state, "{", "{"))!;
+
+    private static BinaryData Retype<T>(object state, string oldText, string newText)
+    {
+        var text = $"{(state is Later later ? Serializer.Serialize(later) : Serializer.Serialize((Earlier)state))}";
+        return new BinaryData(RootName().Replace(text, $"+{typeof(T).Name},", 1).Replace(oldText, newText, StringComparison.Ordinal));
+    }
+
+    [GeneratedRegex(@"\+(Earlier|Later),")]
+    private static partial Regex RootName();
+
+    private readonly record struct Money(int Amount);
+
+    private sealed class Node
+    {
+        public string? Name { get; set; }
+
+        public Node? Next { get; set; }
+    }
+
+    private sealed class Earlier
+    {
+        public List<Node> Nodes { get; set; } = [];
+
+        public Money Price { get; set; }
+
+        [Newtonsoft.Json.JsonIgnore]
+        public string? Token { get; set; }
+    }
+
+    private sealed class Later
+    {
+        public List<Node> Early { get; set; } = [];
+
+        public List<Node> Nodes { get; set; } = [];
+
+        public List<Node> Late { get; set; } = [];
+
+        public int[] Left { get; set; } = [];
+
+        public int[] Right { get; set; } = [];
+    }
+}
