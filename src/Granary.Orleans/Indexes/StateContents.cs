@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using Granary.Client;
 using Granary.Orleans.Grains;
+using Granary.Orleans.Models;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.Logging;
 using Orleans.Serialization.TypeSystem;
@@ -12,10 +13,10 @@ using Orleans.Serialization.TypeSystem;
 namespace Granary.Orleans.Indexes;
 
 /// <summary>Reads stored states whose type their keys do not say, and finds their values. It is thread-safe.</summary>
-/// <remarks>The grain class declares a state's type, or else the stored JSON names it.</remarks>
+/// <remarks>The grain class declares a state's type, in this silo or in another's record. Otherwise the stored JSON names it.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no wait handle.")]
 internal sealed partial class StateContents(
-    GrainModels models, StoredStates states, TypeResolver resolver, ILogger<StateContents> logger)
+    GrainModels models, RecordedStates recorded, StoredStates states, TypeResolver resolver, ILogger<StateContents> logger)
 {
     private const int HeadBytes = 2048;
 
@@ -36,21 +37,28 @@ internal sealed partial class StateContents(
             : null;
 
     /// <summary>Returns the type that the grain's class declares for a state, or null.</summary>
-    public Type? DeclaredTypeOf(StateAddress address) => models.StateOf(address.Grain, address.Storage.Name, address.StateName)?.Type;
+    public Type? DeclaredTypeOf(StateAddress address) =>
+        models.StateOf(address.Grain, address.Storage.Name, address.StateName)?.Type ?? recorded.TypeOf(address);
 
     /// <summary>Returns null if the type is unknown, or if only the state's chunks can tell.</summary>
     public Type? TypeOf(StateAddress address, Bytes value) => DeclaredTypeOf(address)
         ?? (TypeNameIn(value.Span) is { } name ? _named.GetOrAdd(name, Resolve) : null);
 
-    /// <summary>Reads a key-value that has the content of its chunks. Returns null if the index does not cover it.</summary>
+    /// <summary>Reads the key-value of an index's entry, with the content of its chunks. Returns null if it is not covered.</summary>
     /// <exception cref="InvalidOperationException">The state cannot be read.</exception>
-    public object? Deserialize(StateIndex index, StateAddress address, KeyValue? stored) => Deserialize([index], address, stored);
+    public object? Deserialize(StateIndex index, StateAddress address, KeyValue? stored) =>
+        Deserialize([index], address, stored, assumed: index.StateType);
 
     /// <summary>Returns each index's values of a key-value that was read at a revision, or for 0 at the current one.</summary>
     /// <exception cref="CompactedException">The state is in chunks, and that revision is gone.</exception>
     public async Task<StateValues[]> ValuesOf(
         StateIndex[] indexes, StateAddress address, KeyValue? stored, long revision, CancellationToken cancellationToken)
     {
+        if (DeclaredTypeOf(address) is null)
+        {
+            await recorded.Learn(address, cancellationToken);
+        }
+
         if (stored is not { Value.IsEmpty: true })
         {
             return ValuesOf(indexes, address, stored);
@@ -89,7 +97,7 @@ internal sealed partial class StateContents(
         object? state;
         try
         {
-            state = Deserialize(indexes, address, stored);
+            state = Deserialize(indexes, address, stored, assumed: null);
         }
         catch (InvalidOperationException exception)
         {
@@ -109,14 +117,20 @@ internal sealed partial class StateContents(
         });
     }
 
-    private object? Deserialize(StateIndex[] indexes, StateAddress address, KeyValue? stored)
+    private object? Deserialize(StateIndex[] indexes, StateAddress address, KeyValue? stored, Type? assumed)
     {
         if (stored is null)
         {
             return null;
         }
 
-        if (TypeOf(address, stored.Value) is not { } type)
+        var known = TypeOf(address, stored.Value);
+        if (known is null && Array.Exists(indexes, index => recorded.IsOf(address, index.StateType)))
+        {
+            throw new InvalidOperationException($"This silo lacks the type of the state of {address.Grain}. Reference its assembly.");
+        }
+
+        if ((known ?? assumed) is not { } type)
         {
             if (TypeNameIn(stored.Value.Span) is null && states.FolderOf(address) is var folder && _unknownFolders.TryAdd(folder, true))
             {

@@ -11,7 +11,7 @@ namespace Granary.Orleans.Storage;
 internal sealed class DefaultStateSerializer(IServiceCollection registrations, IServiceProvider services)
     : IPostConfigureOptions<GranaryGrainStorageOptions>
 {
-    private JsonStateSerializer Serializer => field ??= new JsonStateSerializer(new JsonNetSettings(services), services);
+    public JsonStateSerializer Serializer => field ??= new JsonStateSerializer(new JsonNetSettings(services), services);
 
     /// <summary>Must precede Orleans' own configurator, which supplies every other default.</summary>
     public static void AddTo(IServiceCollection services)

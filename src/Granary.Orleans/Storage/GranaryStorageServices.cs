@@ -1,5 +1,6 @@
 using Granary.Grains.Serialization;
 using Granary.Orleans.Activations;
+using Granary.Orleans.Models;
 using Granary.Orleans.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -23,6 +24,7 @@ internal static class GranaryStorageServices
         RecoveryWatch.AddTo(services);
         UnitsOfWork.AddTo(services);
         services.TryAddSingleton<StoredStates>();
+        ModelCheck.AddTo(services);
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IConfigurationValidator, StateTypeCheck>());
     }
 

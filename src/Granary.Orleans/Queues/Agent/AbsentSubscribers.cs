@@ -42,6 +42,10 @@ internal sealed partial class AbsentSubscribers(QueueServices services, IService
     /// <inheritdoc cref="SubscriberClasses.ObstacleOf"/>
     public string? ObstacleOf(StreamId stream) => _hasImplicit ? Records.Classes.ObstacleOf(stream) : null;
 
+    /// <inheritdoc cref="SubscriberClasses.AbandonmentOf"/>
+    public string? AbandonmentOf(AgentStream found) =>
+        _hasImplicit && found.Subscriptions.Count == 0 ? Records.Classes.AbandonmentOf(found.Namespace) : null;
+
     /// <summary>Reports that items wait for a class, and looks whether it has been retired.</summary>
     public void ReportWaiting(string subscriber)
     {

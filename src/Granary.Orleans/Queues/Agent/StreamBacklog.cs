@@ -130,7 +130,7 @@ internal sealed class StreamBacklog(StreamId stream, QueueCache cache)
         }
 
         var mayRemove = _first < _taken && Found is { } found && cache.Absent.MissingFrom(found) is null;
-        RemoveBefore(mayRemove ? _taken : _first, reason: null);
+        RemoveBefore(mayRemove ? _taken : _first, mayRemove ? cache.Absent.AbandonmentOf(Found!) : null);
     }
 
     /// <summary>Makes dead letters of all messages.</summary>

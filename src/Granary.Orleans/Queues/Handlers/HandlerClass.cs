@@ -14,6 +14,8 @@ internal sealed class HandlerClass
 
     private HandlerClass(Type[] itemTypes) => _itemTypes = itemTypes;
 
+    public IReadOnlyList<Type> ItemTypes => _itemTypes;
+
     /// <summary>Returns null for any other class.</summary>
     public static HandlerClass? Of(Type grainClass)
     {

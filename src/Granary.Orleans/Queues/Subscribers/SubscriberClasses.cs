@@ -1,3 +1,4 @@
+using Granary.Orleans.Models;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
 using Orleans.Runtime;
@@ -11,6 +12,7 @@ internal sealed class SubscriberClasses
     private readonly Dictionary<GrainType, SubscriberRecord> _stored;
     private readonly ClusterManifest _manifest;
     private readonly IServiceProvider _host;
+    private readonly (string Class, string Pattern, IStreamNamespacePredicate Namespaces)[] _former;
 
     public SubscriberClasses(Dictionary<GrainType, SubscriberRecord> stored, ClusterManifest manifest, IServiceProvider host)
     {
@@ -25,6 +27,7 @@ internal sealed class SubscriberClasses
             .Concat(stored.Where(one => !running.Contains(one.Key)).Select(one => Describe(one.Key, [one.Value], isRunning: false)))
             .ToList();
         All = [.. known.Where(static one => one.Namespaces.Length > 0)];
+        _former = [.. stored.Values.SelectMany(static one => one.Former ?? [], (one, former) => (one.Class, former, PredicateOf(former)))];
         Names = [.. known.SelectMany(static one => one.Names)];
     }
 
@@ -37,6 +40,15 @@ internal sealed class SubscriberClasses
         stored == _stored && manifest == _manifest;
 
     public bool IsAbsent(GrainType type) => Array.Exists(All, one => one.Type == type && !one.IsRunning);
+
+    /// <summary>Returns why the items of a namespace without subscribers must be kept, or null.</summary>
+    public string? AbandonmentOf(string? space)
+    {
+        var (subscriber, pattern, _) = Array.Find(_former, one => !string.IsNullOrEmpty(space) && one.Namespaces.IsMatch(space));
+        return subscriber is null ? null
+            : $"{subscriber} no longer subscribes to '{space}', and nothing else does. Subscribe again, and redeliver the item. To drop " +
+                $"such items: {TypeComparison.Removal(SubscriberRecord.NameOf(pattern))}";
+    }
 
     /// <summary>Returns why Orleans cannot derive a subscriber's ID from a stream's key, or null. Its agent would retry forever.</summary>
     public string? ObstacleOf(StreamId stream)

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Granary.Client;
+using Granary.Orleans.Models;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Metadata;
@@ -42,10 +43,14 @@ internal sealed class SubscriberRecords(
     public async Task Register(CancellationToken cancellationToken)
     {
         await Refresh().WaitAsync(cancellationToken);
+        var removals = Removal.NamesIn(host);
         foreach (var (type, properties) in manifests.LocalGrainManifest.Grains)
         {
+            var stored = _stored.GetValueOrDefault(type);
             var own = SubscriberRecord.Of(type, properties);
-            if (!own.Patterns.SequenceEqual(_stored.GetValueOrDefault(type)?.Patterns ?? []))
+            var former = (stored?.Former ?? []).Union(stored?.Patterns ?? []).Except(own.Patterns);
+            own = own with { Former = [.. former.Where(pattern => !removals.Contains(SubscriberRecord.NameOf(pattern)))] };
+            if (!own.Patterns.SequenceEqual(stored?.Patterns ?? []) || !own.Former.SequenceEqual(stored?.Former ?? []))
             {
                 await client.PutAsync(KeyOf(type), JsonSerializer.SerializeToUtf8Bytes(own), cancellationToken: cancellationToken);
             }
@@ -119,7 +124,15 @@ internal sealed record SubscriberRecord(string Class, string[] Patterns)
 {
     public const string AllNamespaces = "*";
 
+    private const string OneNamespace = "namespace:";
     private const string PatternSuffix = $".{WellKnownGrainTypeProperties.StreamBindingPatternKey}";
+
+    /// <summary>The patterns that it has had, and that are not declared as removed. Null in a record of 0.2.0-alpha.0.1561.</summary>
+    public string[]? Former { get; init; }
+
+    /// <summary>Returns the namespace of a pattern that has only one, and any other pattern as it is.</summary>
+    public static string NameOf(string pattern) =>
+        pattern.StartsWith(OneNamespace, StringComparison.Ordinal) ? pattern[OneNamespace.Length..] : pattern;
 
     public static SubscriberRecord Of(GrainType type, GrainProperties grain)
     {

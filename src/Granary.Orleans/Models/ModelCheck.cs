@@ -1,0 +1,69 @@
+using Granary.Client;
+using Granary.Orleans.Moving;
+using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Models;
+
+/// <summary>Refuses a silo that would lose or misread stored data, before it joins. Otherwise it records the silo's model.</summary>
+internal sealed class ModelCheck(IOptions<ClusterMembershipOptions> membership, IServiceProvider services, ILogger<ModelCheck> logger)
+    : ILifecycleParticipant<ISiloLifecycle>
+{
+    public static void AddTo(IServiceCollection services)
+    {
+        services.TryAddSingleton<ModelStore>();
+        services.TryAddSingleton<RecordedStates>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, ModelCheck>());
+    }
+
+    // The earlier checks take a store with a service's keys for one that the service has used.
+    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(nameof(ModelCheck), MoveInStart.Stage + 1, token =>
+        StartRetries.Run(() => Run(token), StartRetries.IsOutageOrShortage, membership.Value.MaxJoinAttemptTime, logger, token));
+
+    private async Task<bool> Run(CancellationToken cancellationToken)
+    {
+        var store = services.GetRequiredService<ModelStore>();
+        try
+        {
+            while (!await TryRecord(store, cancellationToken))
+            {
+                // Another silo has recorded its model, with which this one must be compared too.
+            }
+
+            return true;
+        }
+        catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
+        {
+            throw new OrleansConfigurationException(
+                $"The silo's user may not record the types of its states. Grant it reads and writes of the prefix {store.Prefix}.", denied);
+        }
+    }
+
+    private async Task<bool> TryRecord(ModelStore store, CancellationToken cancellationToken)
+    {
+        var stored = await store.Read(cancellationToken);
+        var silo = new SiloModel(services, stored.History);
+        var differences = ModelComparison.Run(silo, stored.History);
+        var data = ActivatorUtilities.CreateInstance<AffectedData>(services);
+        if (await data.Filter(differences, cancellationToken) is [_, ..] harmful)
+        {
+            var later = await data.Filter(ModelComparison.RunAfterRenames(services, stored.History, harmful), cancellationToken);
+            throw new OrleansConfigurationException(ModelComparison.Describe([.. harmful, .. later]));
+        }
+
+        if (!await store.TryAdd(stored, silo, differences, cancellationToken))
+        {
+            return false;
+        }
+
+        silo.ApplyNames();
+        services.GetRequiredService<RecordedStates>().Use(stored.History);
+        return true;
+    }
+}

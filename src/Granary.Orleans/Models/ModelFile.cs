@@ -1,0 +1,50 @@
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Models;
+
+/// <summary>A <see cref="ModelHistory"/> in a file. Without a store, each difference counts.</summary>
+internal static class ModelFile
+{
+    /// <summary>Returns the history with the silo's model.</summary>
+    /// <exception cref="OrleansConfigurationException">The models differ.</exception>
+    public static ModelHistory Compare(IServiceProvider services, ModelHistory history)
+    {
+        var silo = new SiloModel(services, history);
+        if (ModelComparison.Run(silo, history) is [_, ..] differences)
+        {
+            var later = ModelComparison.RunAfterRenames(services, history, differences);
+            throw new OrleansConfigurationException(ModelComparison.Describe([.. differences, .. later]));
+        }
+
+        List<ProgramRecord> programs = silo.IsNewProgramIn(history) ? [silo.Program, .. history.Programs] : history.Programs;
+        return new ModelHistory([.. silo.NewClassesIn(history), .. history.Classes], programs);
+    }
+
+    public static ModelHistory Read(string path)
+    {
+        try
+        {
+            var history = JsonSerializer.Deserialize(File.ReadAllText(path), ModelJson.Default.ModelHistory);
+            return history ?? throw new JsonException("It is null.");
+        }
+        catch (JsonException failure)
+        {
+            throw new InvalidDataException($"{path} is not a model: {failure.Message} Restore it from version control.", failure);
+        }
+    }
+
+    public static void Write(string path, ModelHistory history)
+    {
+        var options = new JsonSerializerOptions(ModelJson.Default.Options)
+        {
+            WriteIndented = true,
+            NewLine = "\n",
+            Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+        };
+        var temporary = $"{path}.tmp";
+        File.WriteAllText(temporary, JsonSerializer.Serialize(history, options) + '\n');
+        File.Move(temporary, path, overwrite: true);
+    }
+}

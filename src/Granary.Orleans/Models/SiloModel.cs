@@ -1,0 +1,173 @@
+using Granary.Orleans.Grains;
+using Granary.Orleans.Queues.Subscribers;
+using Granary.Orleans.Serialization;
+using Granary.Orleans.Serialization.Collections;
+using Granary.Orleans.Serialization.Objects;
+using Granary.Orleans.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Metadata;
+using Orleans.Runtime;
+using Orleans.Serialization.TypeSystem;
+
+namespace Granary.Orleans.Models;
+
+/// <summary>The records of this silo's grain classes, with the stored names that follow from a history.</summary>
+internal sealed class SiloModel
+{
+    private readonly IServiceProvider _services;
+    private readonly GrainModels _grains;
+    private readonly JsonStateSerializer _serializer;
+    private readonly Subtypes _subtypes = new();
+    private readonly StateDescriber _states;
+    private readonly ItemDescriber _items;
+    private readonly StoredNames _names;
+
+    /// <param name="services">Those of the silo.</param>
+    /// <param name="history">The recorded models.</param>
+    /// <param name="renamed">By a class's grain type, another that it is assumed to have.</param>
+    public SiloModel(IServiceProvider services, ModelHistory history, Dictionary<string, string>? renamed = null)
+    {
+        _services = services;
+        _grains = services.GetRequiredService<GrainModels>();
+        _serializer = services.GetRequiredService<DefaultStateSerializer>().Serializer;
+        _states = new StateDescriber(_serializer, _subtypes);
+        _items = new ItemDescriber(_serializer.Names);
+        Removals = Removal.NamesIn(services);
+        _names = new StoredNames(_states.Records, Removals);
+
+        var own = _grains.All.Where(static one => !TypeOrigin.IsFramework(one.Class)).ToList();
+        var described = own.Select(Describe)
+            .Select(one => one with { GrainType = renamed?.GetValueOrDefault(one.GrainType) ?? one.GrainType })
+            .OrderBy(static one => one.GrainType, StringComparer.Ordinal).ToList();
+        PairWith(history, described);
+        Classes = described.FindAll(one => one.States is not [] || one.Namespaces is not [] || one.HasReminders
+            || history.Classes.Exists(old => old.GrainType == one.GrainType));
+        var name = services.GetService<IHostEnvironment>()?.ApplicationName ?? "";
+        Program = new ProgramRecord(name, [.. Classes.Select(static one => one.GrainType)]);
+    }
+
+    /// <summary>Those that can have stored data.</summary>
+    public List<ClassRecord> Classes { get; }
+
+    public ProgramRecord Program { get; }
+
+    public IReadOnlySet<string> Removals { get; }
+
+    /// <summary>A class that has run before needs no comparison, which lets a rollback start.</summary>
+    public List<ClassRecord> NewClassesIn(ModelHistory history)
+    {
+        var recorded = history.Classes.ToLookup(static one => one.GrainType);
+        return Classes.FindAll(one => !recorded[one.GrainType].Select(static old => old.Hash()).Contains(one.Hash()));
+    }
+
+    public bool IsNewProgramIn(ModelHistory history) =>
+        !history.Programs.Exists(one => one.Name == Program.Name && one.GrainTypes.SequenceEqual(Program.GrainTypes));
+
+    /// <summary>Whether the program has a class, even if this silo does not run it.</summary>
+    public bool HasClass(string key) => _serializer.Names.Find(key) is not null;
+
+    public string SourceNameOf(string key) => TypeOrigin.ShortName(_states.Codecs[key].Type);
+
+    /// <summary>Makes the serializer use the stored names. It runs before the first state is read.</summary>
+    public void ApplyNames()
+    {
+        Dictionary<Type, string> stored = [];
+        List<(string Name, Type Type)> former = [];
+        foreach (var (key, codec) in _states.Codecs)
+        {
+            var record = _states.Records[key];
+            former.AddRange(_names.FormerNamesOf(key).Select(name => (name, codec.Type)));
+            if (record.StoredName is { } name)
+            {
+                stored[codec.Type] = name;
+            }
+
+            var renamed = (record.Members ?? []).Where(static one => one.StoredName is not null);
+            ((codec as OwnCollectionCodec)?.Fields ?? codec as ObjectCodec)?.UseStoredNames(
+                renamed.ToDictionary(static one => one.Name, static one => one.StoredName!), _names.RemovedFrom(key));
+        }
+
+        _serializer.Names.UseStoredNames(stored, former);
+    }
+
+    // A silo may query the states of a class that it lacks.
+    private void PairWith(ModelHistory history, List<ClassRecord> described)
+    {
+        var own = described.ToDictionary(static one => one.GrainType);
+        List<(string Key, RecordedType Earlier)> roots = [];
+        foreach (var old in history.Classes)
+        {
+            foreach (var state in old.States.Where(static one => one.IsDescribed))
+            {
+                var key = own.TryGetValue(old.GrainType, out var current)
+                    ? current.Find(state) is { IsDescribed: true } successor ? successor.Type : null
+                    : _serializer.Names.Find(state.Type!) is { } type ? _states.Add(type) : null;
+                if (key is not null)
+                {
+                    var earlier = new RecordedType(state.Type!, old.Types);
+                    roots.Add((new RecordedType(key, _states.Records).ReaderOf(earlier).Key, earlier));
+                }
+            }
+        }
+
+        foreach (var root in roots.GroupBy(static one => one.Key, static one => one.Earlier))
+        {
+            _names.Pair(root.Key, root);
+        }
+
+        _names.Complete(history.Classes);
+    }
+
+    private ClassRecord Describe(GrainModel grain)
+    {
+        StateRecord[] states = [.. grain.States.Select(Describe)];
+        SortedDictionary<string, string> items = new(StringComparer.Ordinal);
+        var handled = (grain.Handler?.ItemTypes ?? []).Where(static one => !one.ContainsGenericParameters);
+        foreach (var item in handled.SelectMany(one => _subtypes.Of(one).Prepend(one)).Where(ItemDescriber.IsGenerated))
+        {
+            items[_services.GetRequiredService<TypeConverter>().Format(item)] = _items.Add(item);
+        }
+
+        var interfaces = grain.Class.GetInterfaces().Where(static one => one.IsAssignableTo(typeof(IAddressable)));
+        var properties = _services.GetRequiredService<GrainPropertiesResolver>().GetGrainProperties(grain.Type);
+        return new ClassRecord(
+            $"{grain.Type}",
+            _serializer.Names.CurrentNameOf(grain.Class),
+            [.. interfaces.Where(IsOfApplication).Select(static one => $"{one}").Order(StringComparer.Ordinal)],
+            SubscriberRecord.Of(grain.Type, properties).Patterns,
+            states,
+            TypeKeys.Closure(states.Where(static one => one.IsDescribed).Select(static one => one.Type!), _states.Records),
+            items,
+            TypeKeys.Closure(items.Values, _items.Records))
+        {
+            HasReminders = grain.Class.IsAssignableTo(typeof(IRemindable)),
+            HasStateFactory = grain.HasStateFactory,
+        };
+
+        static bool IsOfApplication(Type type) => !TypeOrigin.IsFramework(type) && type.Assembly != typeof(SiloModel).Assembly;
+    }
+
+    private StateRecord Describe(DeclaredState state)
+    {
+        var storage = _grains.StoredNameOf(state.Storage);
+        var record = new StateRecord(storage, state.Name) { IsElsewhere = !_grains.IsInGranary(state.Storage) };
+        if (record.IsElsewhere || state.Type.ContainsGenericParameters)
+        {
+            return record;
+        }
+
+        var content = DeclaredState.ContentOf(state.Type);
+        var options = _services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(storage);
+        var isDescribed = options.GrainStorageSerializer == _serializer;
+        return record with
+        {
+            Type = isDescribed ? _states.Add(state.Type) : _serializer.Names.CurrentNameOf(state.Type),
+            Bases = [.. Subtypes.BasesOf(content).Append(content).Select(_serializer.Names.CurrentNameOf).Order(StringComparer.Ordinal)],
+            Version = isDescribed ? _serializer.Describe(state.Type).Version : 0,
+            IsDescribed = isDescribed,
+        };
+    }
+}
