@@ -46,6 +46,17 @@ public sealed partial class UnknownMemberTests
         Assert.DoesNotContain("secret", $"{Serializer.Serialize(read)}", StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("System.Collections.Generic.List`1[[System.Int32, System.Private.CoreLib]], System.Private.CoreLib")]
+    [InlineData("System.Int32[], System.Private.CoreLib")]
+    public void A_set_does_not_drop_the_duplicates_of_an_earlier_list(string type)
+    {
+        var text = new BinaryData($$"""{"$id":"1","$type":"{{type}}","$values":[1,1]}""");
+
+        var refusal = Assert.Throws<InvalidOperationException>(() => Serializer.Deserialize<HashSet<int>>(text));
+        Assert.Contains("Two of its keys are equal", refusal.Message, StringComparison.Ordinal);
+    }
+
     private static T As<T>(object state) => Serializer.Deserialize<T>(Retype<T>(state, "{", "{"))!;
 
     private static BinaryData Retype<T>(object state, string oldText, string newText)

@@ -144,7 +144,7 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
         var items = ReadContent(ref json, reader, header);
         var collection = HasObjectKeys && references != reader.References
             ? BuildWithIncompleteKeys(reader, early, items, comparer)
-            : BuildComplete(reader, early, items, comparer);
+            : BuildComplete(early, items, comparer, mayMerge: reader.HasProperties && !WasList(header));
         reader.Register(id, collection, header.Start);
         return collection;
     }
@@ -203,6 +203,10 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
 
         return ReadProperties(ref json, reader);
     }
+
+    // Json.NET's text names no comparer, so only the type shows that equal items were meant.
+    private static bool WasList(in Header header) => header.TypeName is { } name
+        && (name.StartsWith(typeof(List<>).FullName!, StringComparison.Ordinal) || name.Split(',')[0] is [.., '[', ']']);
 
     private static int CountItems(Utf8JsonReader json, StateReader reader)
     {
@@ -303,12 +307,12 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
         return collection;
     }
 
-    private object BuildComplete(StateReader reader, object? early, List<T> items, object? comparer)
+    private object BuildComplete(object? early, List<T> items, object? comparer, bool mayMerge)
     {
         var collection = Build(items, comparer, early);
-        if (HasKeys && !reader.HasProperties && kind.Items(collection).Count() != items.Count)
+        if (HasKeys && !mayMerge && kind.Items(collection).Count() != items.Count)
         {
-            throw new FormatException("Its comparer takes two of its keys for equal. Restore the comparer, or remove one of the keys.");
+            throw new FormatException("Two of its keys are equal. Restore its earlier type or comparer, or remove one of the keys.");
         }
 
         return collection;
@@ -348,7 +352,7 @@ internal class SequenceCodec<T>(Type declared, Type created, CollectionKind<T> k
                 throw new FormatException(IsMutable ? HashedFields.Problem : "It is immutable, and a key contains it.");
             }
 
-            BuildComplete(reader, collection, items, comparer);
+            BuildComplete(collection, items, comparer, mayMerge: reader.HasProperties);
         });
         return collection;
     }
