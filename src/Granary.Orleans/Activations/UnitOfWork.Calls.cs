@@ -1,5 +1,4 @@
 using Granary.Orleans.Grains;
-using Granary.Orleans.Queues.Outbox;
 using Microsoft.Extensions.Logging;
 using Orleans.Core;
 using Orleans.Runtime;

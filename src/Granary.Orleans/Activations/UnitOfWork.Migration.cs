@@ -1,7 +1,6 @@
 using Granary.Orleans.Grains;
 using Granary.Orleans.Internals;
 using Granary.Orleans.Queues;
-using Granary.Orleans.Queues.Outbox;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.Runtime;

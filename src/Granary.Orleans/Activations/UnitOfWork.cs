@@ -3,7 +3,6 @@ using Granary.Orleans.Batching;
 using Granary.Orleans.Expiry;
 using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
-using Granary.Orleans.Queues.Outbox;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -32,6 +31,7 @@ namespace Granary.Orleans.Activations;
 /// <param name="activation">Null for a caller that uses the provider directly, and has no items.</param>
 /// <param name="model">The class of the activation.</param>
 internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainContext? activation = null, GrainModel? model = null)
+    : IUnitOfWork
 {
     private TrackedState[] _states = [];
     private Task _lastWrite = Task.CompletedTask;
@@ -52,8 +52,6 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
     /// <summary>The txn of a handler's batch, while that runs.</summary>
     public HandlerTxn? Txn { get; private set; }
 
-    /// <summary>Runs when a grain's state object has got the stored state, before the grain sees it.</summary>
-    /// <exception cref="InvalidOperationException">The read has undone a change whose items are staged.</exception>
     public Task OnRead<T>(GranaryGrainStorage storage, string name, IGrainState<T> memory)
     {
         if (Track(storage, name, memory) is not { } state)
@@ -82,20 +80,13 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         return Accept(state);
     }
 
-    /// <summary>Writes or clears a state. Returns false if a handler's txn does that later.</summary>
-    /// <param name="storage">The provider.</param>
-    /// <param name="name">The name of the state.</param>
-    /// <param name="memory">The grain's state object.</param>
-    /// <param name="isClear">Whether the state is deleted.</param>
-    /// <param name="part">A write of the caller's own, which joins the txn.</param>
-    /// <param name="cancellationToken">A token that cancels the request.</param>
     public Task<bool> Store<T>(
         GranaryGrainStorage storage, string name, IGrainState<T> memory, bool isClear, StoreWrite? part,
         CancellationToken cancellationToken) => Track(storage, name, memory) is { } state
         ? Store(state, isClear, part, cancellationToken)
         : silo.Outside(id, memory, typeof(T)).Store(storage, name, memory, isClear, part, cancellationToken);
 
-    /// <inheritdoc cref="Store{T}" path="/summary"/>
+    /// <inheritdoc cref="IUnitOfWork.Store{T}" path="/summary"/>
     public async Task<bool> Store(TrackedState state, bool isClear, StoreWrite? part, CancellationToken cancellationToken)
     {
         try

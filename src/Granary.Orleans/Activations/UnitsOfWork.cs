@@ -6,8 +6,10 @@ using Granary.Orleans.Expiry;
 using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Internals;
+using Granary.Orleans.Queues.Handlers;
 using Granary.Streams.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Orleans;
 using Orleans.Metadata;
@@ -18,8 +20,8 @@ namespace Granary.Orleans.Activations;
 
 /// <summary>Gives each activation that can use Granary's storage its <see cref="UnitOfWork"/>. It is thread-safe.</summary>
 internal sealed class UnitsOfWork(
-    GrainModels models, IEnumerable<StateExpiry> expiries, IServiceProvider services, ILogger<GranaryOutbox> logger)
-    : IConfigureGrainContextProvider, IConfigureGrainContext, IDeliveryFailures
+    GrainModels models, IEnumerable<StateIndex> indexes, IEnumerable<StateExpiry> expiries, IServiceProvider services,
+    ILogger<GranaryOutbox> logger) : IConfigureGrainContextProvider, IConfigureGrainContext, IDeliveryFailures
 {
     private readonly ConcurrentDictionary<Type, StateRules> _rules = new();
 
@@ -52,6 +54,15 @@ internal sealed class UnitsOfWork(
         }
     }
 
+    /// <summary>Adds the outbox and the handlers, which run in a grain's unit.</summary>
+    public static void AddWithQueuesTo(IServiceCollection services)
+    {
+        AddTo(services);
+        services.TryAddScoped<GranaryOutbox, GrainOutbox>();
+        services.TryAddKeyedTransient<IGrainExtension>(typeof(IHandlerExtension), static (activation, _) =>
+            new HandlerExtension(activation.GetRequiredService<IGrainContextAccessor>().GrainContext));
+    }
+
     public bool TryGetConfigurator(
         GrainType grainType, GrainProperties properties, [NotNullWhen(true)] out IConfigureGrainContext? configurator)
     {
@@ -65,10 +76,7 @@ internal sealed class UnitsOfWork(
 
     public void Report(IGrainContext grain, Exception failure) => grain.GetComponent<UnitOfWork>()?.OnFailed(failure);
 
-    /// <summary>Returns the unit for a call of the grain storage.</summary>
-    /// <param name="grain">The grain whose state it is.</param>
-    /// <param name="memory">The state object of a write; null for a read.</param>
-    /// <param name="stored">The type of the state.</param>
+    /// <inheritdoc cref="Storage.UnitSource"/>
     public UnitOfWork Of(GrainId grain, object? memory, Type stored) =>
         Current is var caller && caller.GrainId == grain && caller is not ISystemTarget ? Of(caller) : Outside(grain, memory, stored);
 
@@ -77,6 +85,10 @@ internal sealed class UnitsOfWork(
         if (activation.GetComponent<UnitOfWork>() is not { } unit)
         {
             activation.SetComponent(unit = new UnitOfWork(this, activation.GrainId, activation, models.Of(activation.GrainId.Type)));
+            if (unit.Model?.Handler is { } handler)
+            {
+                activation.SetComponent(handler);
+            }
         }
 
         return unit;
@@ -119,5 +131,5 @@ internal sealed class UnitsOfWork(
     }
 
     private StateRules FindRules(Type stored) =>
-        new([.. models.Indexes.Where(index => index.MayCover(stored))], [.. expiries.Where(expiry => expiry.Index.MayCover(stored))]);
+        new([.. indexes.Where(index => index.MayCover(stored))], [.. expiries.Where(expiry => expiry.Index.MayCover(stored))]);
 }

@@ -1,5 +1,4 @@
 using System.Reflection;
-using Granary.Orleans.Indexes;
 using Granary.Orleans.Internals;
 using Granary.Orleans.Queues.Handlers;
 using Orleans;
@@ -69,7 +68,7 @@ internal sealed class GrainModel
 
     private static bool IsStateField(FieldInfo field) => field.FieldType.IsAssignableTo(typeof(IStorage));
 
-    private static bool Covers(StateIndex index, Type stored) =>
+    private static bool Covers(IStateCoverage index, Type stored) =>
         DeclaredState.ContentOf(stored) != typeof(object) && index.MayCover(stored);
 
     private IEnumerable<Type> Hierarchy()
@@ -146,7 +145,7 @@ internal sealed class GrainModel
         return error is null ? null : $"{Class} cannot be an IQueueHandler, because {error}.";
     }
 
-    private string? FindIndexError(StateIndex index)
+    private string? FindIndexError(IStateCoverage index)
     {
         string? error = null;
         if (_journaled?.GenericTypeArguments[0] is { } view && Covers(index, view)

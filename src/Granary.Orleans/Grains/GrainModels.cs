@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Reflection;
-using Granary.Orleans.Indexes;
 using Granary.Orleans.Internals;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
@@ -16,7 +15,7 @@ namespace Granary.Orleans.Grains;
 
 /// <summary>The model of each grain class of this silo. It fails the start for a class that has an error. It is thread-safe.</summary>
 internal sealed class GrainModels(
-    IOptions<GrainTypeOptions> options, GrainClassMap classes, GrainTypeResolver types, IEnumerable<StateIndex> indexes,
+    IOptions<GrainTypeOptions> options, GrainClassMap classes, GrainTypeResolver types, IEnumerable<IStateCoverage> indexes,
     IServiceProvider services) : IConfigurationValidator
 {
     private readonly ConcurrentDictionary<GrainType, GrainModel?> _ofType = new();
@@ -29,7 +28,7 @@ internal sealed class GrainModels(
         .SelectMany(static model => model.States.Select(state => (state.Name, Model: model)).Distinct())
         .ToLookup(static one => one.Name, static one => one.Model);
 
-    public IEnumerable<StateIndex> Indexes => indexes;
+    public IEnumerable<IStateCoverage> Indexes => indexes;
 
     public bool HasQueues => services.GetService<GranaryScheduler>() is not null;
 

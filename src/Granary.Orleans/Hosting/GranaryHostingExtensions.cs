@@ -8,6 +8,7 @@ using Granary.Orleans.Corrections;
 using Granary.Orleans.Directories;
 using Granary.Orleans.Leases;
 using Granary.Orleans.Moving;
+using Granary.Orleans.Registration;
 using Granary.Orleans.Reminders;
 using Granary.Orleans.Storage;
 using Granary.Orleans.Streams;
@@ -147,6 +148,7 @@ public static class GranaryHostingExtensions
         ArgumentNullException.ThrowIfNull(builder);
         SubscriberClassCheck.AddTo(builder.Services);
         GranaryQueueStreams.AddTo(builder, name, configure);
+        UnitsOfWork.AddWithQueuesTo(builder.Services);
         return builder;
     }
 

@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
 using Granary.Orleans;
+using Granary.Orleans.Activations;
 using Granary.Orleans.Due;
 using Granary.Orleans.Expiry;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Queries;
 using Granary.Orleans.Storage;
@@ -81,6 +83,6 @@ public static class GranaryIndexExtensions
                 : throw new OrleansConfigurationException("An index or expiry needs Granary's grain storage. Call UseGranary()."));
         }
 
-        services.AddSingleton(added);
+        services.AddSingleton(added).AddSingleton<IStateCoverage>(added);
     }
 }

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Granary.Orleans;
 using Granary.Orleans.Models;
 using Granary.Orleans.Serialization;
 using Microsoft.Extensions.DependencyInjection;

@@ -8,7 +8,7 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Indexes;
 
 /// <summary>An application's declaration of an index.</summary>
-internal sealed class StateIndex
+internal sealed class StateIndex : IStateCoverage
 {
     /// <summary>The limit for all indexes of one state. Replacing them stays within the servers' default limit for a txn.</summary>
     public const int MaxValues = 50;

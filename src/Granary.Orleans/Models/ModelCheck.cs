@@ -1,5 +1,4 @@
 using Granary.Client;
-using Granary.Orleans.Moving;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -15,6 +14,9 @@ namespace Granary.Orleans.Models;
 internal sealed class ModelCheck(IOptions<ClusterMembershipOptions> membership, IServiceProvider services, ILogger<ModelCheck> logger)
     : ILifecycleParticipant<ISiloLifecycle>
 {
+    // After the checks that take a store with a service's keys for one that the service has used, and after those of a move.
+    private const int Stage = ServiceLifecycleStage.RuntimeStorageServices + 2;
+
     public static void AddTo(IServiceCollection services)
     {
         services.TryAddSingleton<ModelStore>();
@@ -22,8 +24,7 @@ internal sealed class ModelCheck(IOptions<ClusterMembershipOptions> membership, 
         services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, ModelCheck>());
     }
 
-    // The earlier checks take a store with a service's keys for one that the service has used.
-    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(nameof(ModelCheck), MoveInStart.Stage + 1, token =>
+    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(nameof(ModelCheck), Stage, token =>
         StartRetries.Run(() => Run(token), StartRetries.IsOutageOrShortage, membership.Value.MaxJoinAttemptTime, logger, token));
 
     private async Task<bool> Run(CancellationToken cancellationToken)

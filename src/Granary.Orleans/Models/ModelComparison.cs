@@ -73,7 +73,7 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
         return
         [
             $"{label} has lost the state '{state.Name}' in the storage '{state.Storage}'. If it was renamed, declare it with " +
-            $"[PersistentState(\"{state.Name}\", \"{state.Storage}\")]. To leave it unused: {TypeComparison.Removal(name)}",
+            $"[PersistentState(\"{state.Name}\", \"{state.Storage}\")]. To leave it unused: {Removal.LineFor(name)}",
         ];
     }
 
@@ -141,7 +141,7 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
         var label = TypeKeys.LabelOf(old.Class);
         var renamed = successor is null ? "If it was renamed" : $"If {TypeKeys.LabelOf(successor.Class)} replaces it";
         var text = $"The grain class {label} is gone. {renamed}, add [GrainType(\"{old.GrainType}\")] to that class. " +
-            $"If it is removed, or runs on other silos: {TypeComparison.Removal(label)}";
+            $"If it is removed, or runs on other silos: {Removal.LineFor(label)}";
         _differences.Add(new Difference(text, old)
         {
             IsOfClass = true,

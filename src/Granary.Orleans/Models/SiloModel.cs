@@ -43,8 +43,8 @@ internal sealed class SiloModel
             .Select(one => one with { GrainType = renamed?.GetValueOrDefault(one.GrainType) ?? one.GrainType })
             .OrderBy(static one => one.GrainType, StringComparer.Ordinal).ToList();
         PairWith(history, described);
-        Classes = described.FindAll(one => one.States is not [] || one.Namespaces is not [] || one.HasReminders
-            || history.Classes.Exists(old => old.GrainType == one.GrainType));
+        Classes = described.FindAll(one => Array.Exists(one.States, static state => !state.IsElsewhere) || one.HasReminders
+            || one.Namespaces is not [] || history.Classes.Exists(old => old.GrainType == one.GrainType));
         var name = services.GetService<IHostEnvironment>()?.ApplicationName ?? "";
         Program = new ProgramRecord(name, [.. Classes.Select(static one => one.GrainType)]);
     }

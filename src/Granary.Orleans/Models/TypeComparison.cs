@@ -33,8 +33,6 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
 
     private string Convert => IsItem ? Drain : $"Undo that, or convert the stored JSON: {upgrade}";
 
-    public static string Removal(string name) => $"silo.AddGranaryRemoval(\"{name}\");";
-
     /// <summary>Compares the types of one place, such as <c>Shop.Order.Total</c>.</summary>
     public void Compare(RecordedType old, RecordedType current, string place)
     {
@@ -127,7 +125,7 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
             }
             else if (!values.ContainsValue(number) && !IsDeclared(old, current, name))
             {
-                Differences.Add($"{label} ({Number(number)}) is gone. Restore it, or declare that no data has it: {Removal(label)}");
+                Differences.Add($"{label} ({Number(number)}) is gone. Restore it, or declare that no data has it: {Removal.LineFor(label)}");
             }
         }
     }
@@ -153,7 +151,7 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
             else if (!IsItem && !member.IsSetter && !IsDeclared(old, current, member.Name))
             {
                 var keep = member.Id is { } id ? $"[Id({id})]" : $"[Newtonsoft.Json.JsonProperty(\"{member.Name}\")]";
-                Differences.Add($"{label} is gone. If it was renamed, add {keep} to it. To drop its values: {Removal(label)}");
+                Differences.Add($"{label} is gone. If it was renamed, add {keep} to it. To drop its values: {Removal.LineFor(label)}");
             }
         }
 
@@ -181,7 +179,7 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
             {
                 // One from another assembly may only be missing from this silo.
                 Differences.Add($"{subtype.Label}, a subtype of {current.Label}, is gone. If it was renamed, add " +
-                    $"[Alias(\"{subtype.Record.Alias ?? subtype.Label}\")] to it. If no state has one: {Removal(subtype.Label)}");
+                    $"[Alias(\"{subtype.Record.Alias ?? subtype.Label}\")] to it. If no state has one: {Removal.LineFor(subtype.Label)}");
             }
         }
     }

@@ -1,4 +1,5 @@
 using Granary.Grains.Serialization;
+using Granary.Orleans.Registration;
 using Granary.Orleans.Storage;
 using Granary.Orleans.Streams;
 using Microsoft.Extensions.DependencyInjection;

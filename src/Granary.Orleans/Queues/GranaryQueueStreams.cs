@@ -1,10 +1,7 @@
-using Granary.Orleans.Activations;
 using Granary.Orleans.Due;
 using Granary.Orleans.Internals;
 using Granary.Orleans.Queues;
 using Granary.Orleans.Queues.Agent;
-using Granary.Orleans.Queues.Handlers;
-using Granary.Orleans.Queues.Outbox;
 using Granary.Orleans.Queues.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -40,8 +37,6 @@ public static class GranaryQueueStreams
             OrleansInternals.PubSub.Check(builder.Services);
             builder.AddPersistentStreams(name, AdapterOf, static streams => streams.ConfigurePullingAgent(AgentOptions.Configure));
             AddFirst<IOutgoingGrainCallFilter, AgentCallFilter>(builder.Services);
-            UnitsOfWork.AddTo(builder.Services);
-            builder.Services.TryAddScoped<GranaryOutbox, GrainOutbox>();
             AddSubscribers(builder.Services);
             DueReaders.Add(builder.Services, host => host.GetRequiredKeyedService<QueueServices>(name).Scheduled);
         }
@@ -60,8 +55,6 @@ public static class GranaryQueueStreams
         SubscriptionStorage.AddTo(services);
         services.TryAddSingleton<SubscriberRecords>();
         services.TryAddSingleton(static host => new QueueSubscribers(host.GetRequiredService<SubscriberRecords>()));
-        services.TryAddKeyedTransient<IGrainExtension>(typeof(IHandlerExtension), static (activation, _) =>
-            new HandlerExtension(activation.GetRequiredService<IGrainContextAccessor>().GrainContext));
     }
 
     private static IQueueAdapterFactory AdapterOf(IServiceProvider services, string name) =>

@@ -199,7 +199,7 @@ internal sealed partial class StateReader
         {
             var member = $"{instance.GetType().FullName!.Split('[')[0].Replace('+', '.')}.{name}";
             _obstacle ??= $"Another release has stored {member}, which this one can neither use nor keep. Deploy that release, or drop " +
-                $"the member with silo.AddGranaryRemoval(\"{member}\").";
+                $"the member: {Removal.LineFor(member)}";
         }
     }
 

@@ -1,6 +1,7 @@
 using Granary.Orleans.Serialization;
 using Granary.Orleans.Serialization.JsonNet;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Serialization;
 using Orleans.Storage;
@@ -13,7 +14,7 @@ internal sealed class DefaultStateSerializer(IServiceCollection registrations, I
 {
     public JsonStateSerializer Serializer => field ??= new JsonStateSerializer(new JsonNetSettings(services), services);
 
-    /// <summary>Must precede Orleans' own configurator, which supplies every other default.</summary>
+    /// <summary>Also adds Orleans' own configurator, which supplies every other default and must follow this one.</summary>
     public static void AddTo(IServiceCollection services)
     {
         if (!services.Any(static service => service.ServiceType == typeof(DefaultStateSerializer)))
@@ -22,6 +23,10 @@ internal sealed class DefaultStateSerializer(IServiceCollection registrations, I
             services.AddSingleton<IPostConfigureOptions<GranaryGrainStorageOptions>>(
                 static provider => provider.GetRequiredService<DefaultStateSerializer>());
         }
+
+        services.TryAddEnumerable(ServiceDescriptor.Transient<
+            IPostConfigureOptions<GranaryGrainStorageOptions>,
+            DefaultStorageProviderSerializerOptionsConfigurator<GranaryGrainStorageOptions>>());
     }
 
     public void PostConfigure(string? name, GranaryGrainStorageOptions options)

@@ -1,5 +1,4 @@
 using Granary.Client;
-using Granary.Orleans.Activations;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Serialization;
 using Granary.Orleans.Serialization.Objects;
@@ -15,7 +14,7 @@ namespace Granary.Orleans.Storage;
 /// <summary>Stores each grain state as the value of a key, with the mod revision as its ETag.</summary>
 /// <remarks>
 /// A state that is too large for one request has an empty value, and a second key that refers to its <see cref="StateChunks"/>. Reads and
-/// writes first assume that a state has none. A <see cref="UnitOfWork"/> decides what else a txn has. Without <c>units</c>, the provider
+/// writes first assume that a state has none. An <see cref="IUnitOfWork"/> decides what else a txn has. Without <c>units</c>, the provider
 /// changes only the states, which the indexes then take for those of a foreign writer.
 /// </remarks>
 internal sealed class GranaryGrainStorage(
@@ -166,7 +165,7 @@ internal sealed class GranaryGrainStorage(
     /// <summary>Returns the state of a grain that has stored none.</summary>
     public T New<T>() => activators.GetActivator<T>().Create();
 
-    /// <inheritdoc cref="UnitOfWork.OnRead"/>
+    /// <inheritdoc cref="IUnitOfWork.OnRead"/>
     public Task ReportRead<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         units?.Invoke(grainId, memory: null, typeof(T)).OnRead(this, stateName, grainState) ?? Task.CompletedTask;
 
@@ -241,6 +240,3 @@ internal interface IGranaryStorage : IGrainStorage
     /// <summary>The name under which it keeps states in the silo's store. Null if it writes them without their units of work.</summary>
     string? ServedName { get; }
 }
-
-/// <inheritdoc cref="UnitsOfWork.Of(GrainId, object, Type)"/>
-internal delegate UnitOfWork UnitSource(GrainId grain, object? memory, Type stored);

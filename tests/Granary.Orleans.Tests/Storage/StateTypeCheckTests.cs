@@ -1,4 +1,4 @@
-using Granary.Orleans.Serialization;
+using Granary.Orleans.Models;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.Configuration;

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
-using Granary.Orleans.Activations;
+using Granary.Orleans.Queues.Handlers;
 using Orleans;
 using Orleans.Runtime;
 using Orleans.Storage;
@@ -20,7 +20,7 @@ internal sealed class SubscriberCallFilter : IIncomingGrainCallFilter
 
     private async Task Deliver(IIncomingGrainCallContext call, QueueMessage sent)
     {
-        if (call.TargetContext.GetComponent<UnitOfWork>()?.Model?.Handler is not null)
+        if (call.TargetContext.GetComponent<HandlerClass>() is not null)
         {
             throw SubscriberFailure.NeedsHandlerCall(call.TargetId);
         }

@@ -1,4 +1,3 @@
-using Granary.Orleans.Models;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
 using Orleans.Runtime;
@@ -47,7 +46,7 @@ internal sealed class SubscriberClasses
         var (subscriber, pattern, _) = Array.Find(_former, one => !string.IsNullOrEmpty(space) && one.Namespaces.IsMatch(space));
         return subscriber is null ? null
             : $"{subscriber} no longer subscribes to '{space}', and nothing else does. Subscribe again, and redeliver the item. To drop " +
-                $"such items: {TypeComparison.Removal(SubscriberRecord.NameOf(pattern))}";
+                $"such items: {Removal.LineFor(SubscriberRecord.NameOf(pattern))}";
     }
 
     /// <summary>Returns why Orleans cannot derive a subscriber's ID from a stream's key, or null. Its agent would retry forever.</summary>

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Granary.Client;
-using Granary.Orleans.Models;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Metadata;

@@ -27,7 +27,7 @@ internal sealed class SubscriptionStorage(IServiceProvider host) : IKeyedService
         if (OrleansInternals.PubSubStorage.Check(services) && !services.Any(static one => one.ServiceType == typeof(SubscriptionStorage)))
         {
             var lookup = Type.GetType(OrleansInternals.PubSubStorageType)!;
-            GranaryStorageServices.AddOptions(services);
+            DefaultStateSerializer.AddTo(services);
             services.AddSingleton<SubscriptionStorage>();
             services.AddSingleton(
                 lookup, host => ActivatorUtilities.CreateInstance(host, lookup, host.GetRequiredService<SubscriptionStorage>()));

@@ -1,11 +1,11 @@
 using System.Diagnostics;
-using Granary.Orleans.Activations;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Queues;
 using Granary.Orleans.Queues.Scheduling;
 using Orleans;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Queues.Outbox;
+namespace Granary.Orleans.Activations;
 
 /// <summary>The items in an outbox, within what one txn can store.</summary>
 internal sealed class StagedItems

@@ -1,7 +1,6 @@
-using Granary.Orleans.Activations;
 using Orleans;
 
-namespace Granary.Orleans.Expiry;
+namespace Granary.Orleans.Activations;
 
 /// <summary>Ends an activation when the first of its states expires, so that its timers stop and its fields are discarded too.</summary>
 internal sealed class ExpiryTimer(UnitsOfWork silo) : IDisposable

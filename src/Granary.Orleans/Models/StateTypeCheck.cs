@@ -1,9 +1,10 @@
 using Granary.Orleans.Grains;
+using Granary.Orleans.Serialization;
 using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Serialization;
+namespace Granary.Orleans.Models;
 
 /// <summary>Fails the start if a grain class declares a state that its storage's default serializer cannot store.</summary>
 /// <remarks>It cannot know the types of a generic class, or those that a wrapper of the storage passes on. Their writes fail.</remarks>

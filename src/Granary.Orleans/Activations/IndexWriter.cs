@@ -1,12 +1,12 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Granary.Client;
-using Granary.Orleans.Activations;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Indexes;
+namespace Granary.Orleans.Activations;
 
 /// <summary>Prepares the changes of a state's index entries, for the txn that changes it. It is thread-safe.</summary>
 /// <remarks>

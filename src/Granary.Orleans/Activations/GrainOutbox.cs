@@ -1,10 +1,10 @@
 using System.Diagnostics;
-using Granary.Orleans.Activations;
+using Granary.Orleans.Queues;
 using Granary.Orleans.Queues.Scheduling;
 using Orleans.Runtime;
 using Orleans.Streams;
 
-namespace Granary.Orleans.Queues.Outbox;
+namespace Granary.Orleans.Activations;
 
 /// <summary>The outbox of one activation. It serializes the items, and its <see cref="UnitOfWork"/> keeps them.</summary>
 internal sealed class GrainOutbox(UnitsOfWork silo, IServiceProvider services) : GranaryOutbox

@@ -1,10 +1,11 @@
 using System.Diagnostics;
 using Granary.Client;
-using Granary.Orleans.Activations;
+using Granary.Orleans.Queues;
+using Granary.Orleans.Queues.Handlers;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Queues.Handlers;
+namespace Granary.Orleans.Activations;
 
 /// <summary>Runs an activation's <see cref="IQueueHandler{TItem}"/> for a batch, and stores the outcome in one txn.</summary>
 /// <remarks>
