@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Granary.Client;
+using Granary.Orleans.Serialization;
 using Granary.Platform;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -22,7 +23,8 @@ namespace Granary.Orleans.Indexes;
 /// </remarks>
 internal sealed partial class IndexMaintenance(
     IEnumerable<StateIndex> indexes, IGranaryClient client, IndexKeys keys, StateFollower follower, EntryFollower entryFollower,
-    IndexEntries entries, IndexDefinitions definitions, IndexReader reader, IServiceProvider services, ILogger<IndexMaintenance> logger)
+    IndexEntries entries, IndexDefinitions definitions, IndexReader reader, IServiceProvider services, IEnumerable<StateUpgrade> upgrades,
+    ILogger<IndexMaintenance> logger)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private const int ConcurrentRepairs = 64;
@@ -62,6 +64,11 @@ internal sealed partial class IndexMaintenance(
 
     private async Task Choose(CancellationToken cancellationToken)
     {
+        foreach (var index in indexes)
+        {
+            index.Follow(upgrades);
+        }
+
         foreach (var (index, (folder, record)) in indexes.Zip(await Task.WhenAll(indexes.Select(ChooseFolder))))
         {
             // The entries that were deleted while no silo ran are in the history after the record.

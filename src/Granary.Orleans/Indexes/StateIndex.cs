@@ -3,6 +3,7 @@ using System.Reflection;
 using System.Security.Cryptography;
 using System.Text;
 using Granary.Orleans.Grains;
+using Granary.Orleans.Serialization;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Indexes;
@@ -28,8 +29,8 @@ internal sealed class StateIndex : IStateCoverage
 
     public required bool IgnoresCase { get; init; }
 
-    /// <summary>A hash of the selector's code and the options.</summary>
-    public required string Fingerprint { get; init; }
+    /// <summary>A hash of the selector's code, the options, and the versions of the states' upgrades.</summary>
+    public string Fingerprint { get; private set; } = "";
 
     /// <inheritdoc cref="ApplicationBuild.IdOf"/>
     public string Build => field ??= ApplicationBuild.IdOf(_method, StateType);
@@ -84,6 +85,13 @@ internal sealed class StateIndex : IStateCoverage
     }
 
     public static string Hash(string text, int bytes) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)), 0, bytes);
+
+    /// <summary>Makes it another definition for each upgrade of its states, which may change their values. Call it once.</summary>
+    public void Follow(IEnumerable<StateUpgrade> upgrades)
+    {
+        var count = upgrades.Count(upgrade => MayCover(upgrade.Type));
+        Fingerprint = count == 0 ? Fingerprint : Hash(FormattableString.Invariant($"{Fingerprint} {count}"), bytes: 8);
+    }
 
     /// <summary>Whether what is stored with a type can be or contain a state of this index.</summary>
     public bool MayCover(Type stored)

@@ -43,6 +43,7 @@ internal static class ModelFile
             NewLine = "\n",
             Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
         };
+        Directory.CreateDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
         var temporary = $"{path}.tmp";
         File.WriteAllText(temporary, JsonSerializer.Serialize(history, options) + '\n');
         File.Move(temporary, path, overwrite: true);

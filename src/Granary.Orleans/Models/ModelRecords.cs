@@ -4,7 +4,8 @@ using System.Text.Json.Serialization;
 
 namespace Granary.Orleans.Models;
 
-// These records are a stored format. A type's key is its name in the release that has recorded it.
+// These records are a stored format. A type's key is its name in the release that has recorded it. Their dictionaries are in
+// ordinal order, which a read keeps, so equal records have the same hash.
 
 /// <summary>Each version of a service's grain classes and programs, the newest first.</summary>
 internal sealed record ModelHistory(List<ClassRecord> Classes, List<ProgramRecord> Programs);
@@ -26,7 +27,7 @@ internal sealed record ProgramRecord(string Name, string[] GrainTypes)
 /// <param name="ItemTypes">All that those contain, as Orleans' serializer sees them.</param>
 internal sealed record ClassRecord(
     string GrainType, string Class, string[] Interfaces, string[] Namespaces, StateRecord[] States,
-    SortedDictionary<string, TypeRecord> Types, SortedDictionary<string, string> Items, SortedDictionary<string, TypeRecord> ItemTypes)
+    Dictionary<string, TypeRecord> Types, Dictionary<string, string> Items, Dictionary<string, TypeRecord> ItemTypes)
 {
     public bool HasReminders { get; init; }
 
@@ -42,7 +43,7 @@ internal sealed record ClassRecord(
 /// <param name="Name">Its name in that storage.</param>
 internal sealed record StateRecord(string Storage, string Name)
 {
-    /// <summary>Null if it depends on the arguments of a generic grain.</summary>
+    /// <summary>For a generic grain, with object as each argument; null if a constraint forbids that.</summary>
     public string? Type { get; init; }
 
     /// <summary>The application's base classes and interfaces of its content, and that type itself.</summary>
@@ -68,6 +69,11 @@ internal sealed record TypeRecord(string Kind)
 
     public bool IsAbstract { get; init; }
 
+    public bool IsStruct { get; init; }
+
+    /// <summary>Whether its subtypes are the cases of a union.</summary>
+    public bool IsUnion { get; init; }
+
     public MemberRecord[]? Members { get; init; }
 
     public string[]? Subtypes { get; init; }
@@ -78,7 +84,7 @@ internal sealed record TypeRecord(string Kind)
     public string? Key { get; init; }
 
     /// <summary>The numbers of an enum, by their names.</summary>
-    public SortedDictionary<string, decimal>? Values { get; init; }
+    public Dictionary<string, decimal>? Values { get; init; }
 
     public IEnumerable<string> Parts() =>
         new[] { Item, Key }.OfType<string>().Concat(Subtypes ?? []).Concat((Members ?? []).Select(static one => one.Type));
@@ -98,6 +104,9 @@ internal sealed record MemberRecord(string Name, string Type)
 
     /// <summary>Whether it is a property that takes a stored value, and keeps that in other members.</summary>
     public bool IsSetter { get; init; }
+
+    /// <summary>The names of the items of the tuples in its type, which are stored by position.</summary>
+    public string?[]? TupleNames { get; init; }
 
     public string NameInData() => StoredName ?? Name;
 }

@@ -57,7 +57,7 @@ internal sealed class ModelStore(IGranaryClient client, IOptions<ClusterOptions>
         {
             var old = differences.First().Old;
             var items = old.Items.Where(item => differences.All(one => one.Item != item.Key)).ToDictionary();
-            var rest = old with { States = [.. old.States.Except(differences.SelectMany(static one => one.States))], Items = new(items) };
+            var rest = old with { States = [.. old.States.Except(differences.SelectMany(static one => one.States))], Items = items };
             puts[differences.Key] = JsonSerializer.SerializeToUtf8Bytes(rest, ModelJson.Default.ClassRecord);
         }
 

@@ -41,14 +41,17 @@ internal readonly record struct RecordedType(string Key, IReadOnlyDictionary<str
     }
 
     /// <summary>Returns the type that reads the root of a state. That names its type, so it may have become a subtype.</summary>
-    public RecordedType ReaderOf(RecordedType earlier) => Record.Subtypes?.Contains(earlier.Key) == true ? Part(earlier.Key) : this;
+    public RecordedType ReaderOf(RecordedType earlier) =>
+        !Record.IsUnion && Record.Subtypes?.Contains(earlier.Key) == true ? Part(earlier.Key) : this;
 
     /// <summary>Returns its name as C# has it.</summary>
     public override string ToString() => Record switch
     {
         { Kind: TypeKinds.Nullable } => $"{NotNullable}?",
         { Kind: TypeKinds.Map } => $"{ShortName}<{Part(Record.Key!).ShortName}, {Part(Record.Item!).ShortName}>",
-        { Kind: TypeKinds.List or TypeKinds.Stack } when Key.Contains("[], ", StringComparison.Ordinal) => $"{ShortName}[]",
+        { IsAbstract: true } => $"the abstract {ShortName}",
+        { IsStruct: true } => $"the struct {ShortName}",
+        _ when Key.Split(',')[0] is [.., '[', ']'] => $"{ShortName}[]",
         { Kind: TypeKinds.List or TypeKinds.Stack } => $"{ShortName}<{Part(Record.Item!).ShortName}>",
         _ => Key.EndsWith(StateDescriber.WithConverter, StringComparison.Ordinal) ? ShortName + StateDescriber.WithConverter : ShortName,
     };

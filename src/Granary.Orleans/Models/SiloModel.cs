@@ -1,8 +1,6 @@
 using Granary.Orleans.Grains;
 using Granary.Orleans.Queues.Subscribers;
 using Granary.Orleans.Serialization;
-using Granary.Orleans.Serialization.Collections;
-using Granary.Orleans.Serialization.Objects;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -25,6 +23,9 @@ internal sealed class SiloModel
     private readonly ItemDescriber _items;
     private readonly StoredNames _names;
 
+    // The types of its states, and of those that other silos have recorded.
+    private readonly HashSet<Type> _roots = [];
+
     /// <param name="services">Those of the silo.</param>
     /// <param name="history">The recorded models.</param>
     /// <param name="renamed">By a class's grain type, another that it is assumed to have.</param>
@@ -43,6 +44,7 @@ internal sealed class SiloModel
             .Select(one => one with { GrainType = renamed?.GetValueOrDefault(one.GrainType) ?? one.GrainType })
             .OrderBy(static one => one.GrainType, StringComparer.Ordinal).ToList();
         PairWith(history, described);
+        RefuseUpgradesOfParts();
         Classes = described.FindAll(one => Array.Exists(one.States, static state => !state.IsElsewhere) || one.HasReminders
             || one.Namespaces is not [] || history.Classes.Exists(old => old.GrainType == one.GrainType));
         var name = services.GetService<IHostEnvironment>()?.ApplicationName ?? "";
@@ -69,7 +71,7 @@ internal sealed class SiloModel
     /// <summary>Whether the program has a class, even if this silo does not run it.</summary>
     public bool HasClass(string key) => _serializer.Names.Find(key) is not null;
 
-    public string SourceNameOf(string key) => TypeOrigin.ShortName(_states.Codecs[key].Type);
+    public string SourceNameOf(string key) => TypeOrigin.ShortName(StateUpgrade.SubjectOf(_states.Codecs[key].Type));
 
     /// <summary>Makes the serializer use the stored names. It runs before the first state is read.</summary>
     public void ApplyNames()
@@ -86,11 +88,31 @@ internal sealed class SiloModel
             }
 
             var renamed = (record.Members ?? []).Where(static one => one.StoredName is not null);
-            ((codec as OwnCollectionCodec)?.Fields ?? codec as ObjectCodec)?.UseStoredNames(
+            _serializer.Codecs.FieldsOf(codec.Type)?.UseStoredNames(
                 renamed.ToDictionary(static one => one.Name, static one => one.StoredName!), _names.RemovedFrom(key));
         }
 
         _serializer.Names.UseStoredNames(stored, former);
+    }
+
+    private string AddRoot(Type type)
+    {
+        _roots.Add(type);
+        return _states.Add(type);
+    }
+
+    // Such a function would never run.
+    private void RefuseUpgradesOfParts()
+    {
+        var upgraded = _roots.Select(StateUpgrade.SubjectOf).Concat(_roots).ToHashSet();
+        foreach (var type in _services.GetServices<StateUpgrade>().Select(static one => one.Type).Where(one => !upgraded.Contains(one)))
+        {
+            if (_states.Codecs.ContainsKey(_serializer.Names.CurrentNameOf(type)))
+            {
+                throw new OrleansConfigurationException(
+                    $"{type} has an upgrade, but is only a part of states. Declare the upgrade for the type of each such state.");
+            }
+        }
     }
 
     // A silo may query the states of a class that it lacks.
@@ -104,7 +126,7 @@ internal sealed class SiloModel
             {
                 var key = own.TryGetValue(old.GrainType, out var current)
                     ? current.Find(state) is { IsDescribed: true } successor ? successor.Type : null
-                    : _serializer.Names.Find(state.Type!) is { } type ? _states.Add(type) : null;
+                    : _serializer.Names.Find(state.Type!) is { } type ? AddRoot(type) : null;
                 if (key is not null)
                 {
                     var earlier = new RecordedType(state.Type!, old.Types);
@@ -140,7 +162,7 @@ internal sealed class SiloModel
             SubscriberRecord.Of(grain.Type, properties).Patterns,
             states,
             TypeKeys.Closure(states.Where(static one => one.IsDescribed).Select(static one => one.Type!), _states.Records),
-            items,
+            new(items),
             TypeKeys.Closure(items.Values, _items.Records))
         {
             HasReminders = grain.Class.IsAssignableTo(typeof(IRemindable)),
@@ -154,19 +176,20 @@ internal sealed class SiloModel
     {
         var storage = _grains.StoredNameOf(state.Storage);
         var record = new StateRecord(storage, state.Name) { IsElsewhere = !_grains.IsInGranary(state.Storage) };
-        if (record.IsElsewhere || state.Type.ContainsGenericParameters)
+        if (record.IsElsewhere || GenericSample.Of(state.Type) is not { } type)
         {
             return record;
         }
 
-        var content = DeclaredState.ContentOf(state.Type);
+        _roots.Add(type);
+        var content = DeclaredState.ContentOf(type);
         var options = _services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(storage);
         var isDescribed = options.GrainStorageSerializer == _serializer;
         return record with
         {
-            Type = isDescribed ? _states.Add(state.Type) : _serializer.Names.CurrentNameOf(state.Type),
+            Type = isDescribed ? _states.Add(type) : _serializer.Names.CurrentNameOf(type),
             Bases = [.. Subtypes.BasesOf(content).Append(content).Select(_serializer.Names.CurrentNameOf).Order(StringComparer.Ordinal)],
-            Version = isDescribed ? _serializer.Describe(state.Type).Version : 0,
+            Version = isDescribed ? _serializer.UpgradesOf(type).Length : 0,
             IsDescribed = isDescribed,
         };
     }

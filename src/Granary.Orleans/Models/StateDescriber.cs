@@ -34,11 +34,19 @@ internal sealed class StateDescriber(JsonStateSerializer serializer, Subtypes su
             values[value.Name] = Convert.ToDecimal(value.GetRawConstantValue(), CultureInfo.InvariantCulture);
         }
 
-        return new TypeRecord(TypeKinds.Enum) { Values = values };
+        return new TypeRecord(TypeKinds.Enum) { Values = new(values) };
     }
 
     /// <summary>Describes a type and all that it contains, and returns its key.</summary>
     public string Add(Type type) => Add(serializer.Codecs.Of(type));
+
+    // The converter of an enum usually stores its names.
+    private static TypeRecord OfConverted(Type type) => (Nullable.GetUnderlyingType(type) ?? type) is { IsEnum: true } named
+        ? OfEnum(named) with { Kind = TypeKinds.Converted }
+        : new TypeRecord(TypeKinds.Converted);
+
+    private static string?[]? TupleNamesOf(StoredField field) =>
+        (field.Visible?.Member ?? field.Info)?.GetCustomAttribute<TupleElementNamesAttribute>()?.TransformNames.ToArray();
 
     private static bool IsRequired(ObjectDescription owner, StoredField field)
     {
@@ -81,7 +89,7 @@ internal sealed class StateDescriber(JsonStateSerializer serializer, Subtypes su
         ObjectCodec fields => OfObject(codec.Type, fields.Description),
         _ when codec.Type.IsAssignableTo(typeof(IAddressable)) => new TypeRecord(TypeKinds.Reference),
         OpenCodec when !TypeOrigin.IsFramework(codec.Type) => OfObject(codec.Type, description: null),
-        ConvertedCodec when !TypeOrigin.IsFramework(codec.Type) => new TypeRecord(TypeKinds.Converted),
+        ConvertedCodec when !TypeOrigin.IsFramework(codec.Type) => OfConverted(codec.Type),
         _ => new TypeRecord(TypeKinds.Value),
     };
 
@@ -95,11 +103,17 @@ internal sealed class StateDescriber(JsonStateSerializer serializer, Subtypes su
 
     private TypeRecord OfObject(Type type, ObjectDescription? description)
     {
-        string[] derived = [.. subtypes.Of(type).Where(IsStorable).Select(Add).Order(StringComparer.Ordinal)];
+        var isUnion = type.IsDefined(typeof(UnionAttribute));
+        var cases = isUnion
+            ? type.GetConstructors().SelectMany(static one => one.GetParameters()).Select(static one => one.ParameterType)
+            : subtypes.Of(type).Where(IsStorable);
+        string[] derived = [.. cases.Select(Add).Order(StringComparer.Ordinal)];
         return new TypeRecord(TypeKinds.Object)
         {
             Alias = type.GetCustomAttributes<AliasAttribute>(inherit: false).FirstOrDefault()?.Alias,
             IsAbstract = type.IsAbstract,
+            IsStruct = type.IsValueType,
+            IsUnion = isUnion,
             Members = [.. (description?.Members ?? []).Select(member => OfMember(description!, member)).OfType<MemberRecord>()],
             Subtypes = derived is [] ? null : derived,
         };
@@ -107,7 +121,12 @@ internal sealed class StateDescriber(JsonStateSerializer serializer, Subtypes su
 
     private MemberRecord? OfMember(ObjectDescription owner, StoredMember member) => member switch
     {
-        StoredField field => new MemberRecord(field.Name, TypeOf(field)) { Id = field.Id, IsRequired = IsRequired(owner, field) },
+        StoredField field => new MemberRecord(field.Name, TypeOf(field))
+        {
+            Id = field.Id,
+            IsRequired = IsRequired(owner, field),
+            TupleNames = TupleNamesOf(field),
+        },
         ShownProperty { IsSettable: true, IsExcluded: false } => new MemberRecord(member.Name, TypeOf(member)) { IsSetter = true },
         _ => null,
     };
@@ -120,7 +139,7 @@ internal sealed class StateDescriber(JsonStateSerializer serializer, Subtypes su
         }
 
         var key = serializer.Names.CurrentNameOf(member.Type) + WithConverter;
-        Records.TryAdd(key, new TypeRecord(TypeKinds.Converted));
+        Records.TryAdd(key, OfConverted(member.Type));
         return key;
     }
 

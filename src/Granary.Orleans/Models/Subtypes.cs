@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using Granary.Orleans.Serialization;
 using Orleans;
 using Orleans.Runtime;
@@ -8,7 +9,7 @@ namespace Granary.Orleans.Models;
 /// <summary>Finds the application's classes that a member of a type is likely to hold.</summary>
 internal sealed class Subtypes
 {
-    private readonly Dictionary<Assembly, ILookup<Type, Type>> _byBase = [];
+    private static readonly ConditionalWeakTable<Assembly, ILookup<Type, Type>> ByBase = [];
 
     // Those for which Orleans has generated code.
     private readonly Assembly[] _parts = Array.FindAll(AppDomain.CurrentDomain.GetAssemblies(), static assembly =>
@@ -49,17 +50,11 @@ internal sealed class Subtypes
         }
     }
 
-    private ILookup<Type, Type> In(Assembly assembly)
-    {
-        if (!_byBase.TryGetValue(assembly, out var subtypes))
-        {
-            _byBase[assembly] = subtypes = TypesOf(assembly).OfType<Type>()
-                .Where(static one => one is { IsAbstract: false, ContainsGenericParameters: false })
-                .Where(static one => !one.IsAssignableTo(typeof(IAddressable)))
-                .SelectMany(BasesOf, static (type, parent) => (Type: type, Base: parent))
-                .ToLookup(static one => one.Base, static one => one.Type);
-        }
-
-        return subtypes;
-    }
+    private static ILookup<Type, Type> In(Assembly assembly) => ByBase.GetValue(assembly, static assembly => TypesOf(assembly)
+        .OfType<Type>()
+        .Where(static one => !one.IsAbstract && BasesOf(one).Any() && !one.IsAssignableTo(typeof(IAddressable)))
+        .Select(GenericSample.Of)
+        .OfType<Type>()
+        .SelectMany(BasesOf, static (type, parent) => (Type: type, Base: parent))
+        .ToLookup(static one => one.Base, static one => one.Type));
 }

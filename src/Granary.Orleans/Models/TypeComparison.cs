@@ -50,11 +50,11 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
     private static string Number(decimal value) => value.ToString(CultureInfo.InvariantCulture);
 
     // Returns false if the types as such do not fit.
-    private bool TryCompare(RecordedType old, RecordedType current, string place)
+    private bool TryCompare(RecordedType old, RecordedType current, string place, bool takesNull = false)
     {
         if (current.Record.Kind == TypeKinds.Nullable)
         {
-            return TryCompare(old.NotNullable, current.NotNullable, place);
+            return TryCompare(old.NotNullable, current.NotNullable, place, takesNull: true);
         }
 
         if (old.Record.Kind != current.Record.Kind)
@@ -69,7 +69,9 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
             return isWider || WithoutAssembly(old.Key) == WithoutAssembly(current.Key);
         }
 
-        if ((current.Record.IsAbstract && !old.Record.IsAbstract) || (old.Record.Item is null) != (current.Record.Item is null))
+        var losesNull = current.Record.IsStruct && !old.Record.IsStruct && !takesNull;
+        var losesType = (current.Record.IsAbstract && !old.Record.IsAbstract) || current.Record.IsUnion != old.Record.IsUnion;
+        if (losesNull || losesType || (old.Record.Item is null) != (current.Record.Item is null))
         {
             return false;
         }
@@ -117,15 +119,18 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
         foreach (var (name, number) in old.Record.Values ?? [])
         {
             var label = $"{current.Label}.{name}";
-            var values = current.Record.Values!;
-            if (values.TryGetValue(name, out var now) && now != number)
+            var values = current.Record.Values ?? [];
+            if (values.TryGetValue(name, out var now) && now != number && old.Record.Kind == TypeKinds.Enum)
             {
                 var remedy = $"Keep its number, with {name} = {Number(number)}" + (IsItem ? "." : $", or convert the JSON: {upgrade}");
                 Differences.Add($"{label} was {Number(number)}, and is {Number(now)} now. {remedy}");
             }
-            else if (!values.ContainsValue(number) && !IsDeclared(old, current, name))
+            else if (!values.ContainsKey(name) && !IsDeclared(old, current, name))
             {
-                Differences.Add($"{label} ({Number(number)}) is gone. Restore it, or declare that no data has it: {Removal.LineFor(label)}");
+                // A value in its place could be a new name as well as a new meaning.
+                var heir = old.Record.Kind == TypeKinds.Enum ? values.FirstOrDefault(one => one.Value == number).Key : null;
+                var condition = heir is null ? "If no data has it" : $"If it may be read as {heir}";
+                Differences.Add($"{label} ({Number(number)}) is gone. {condition}: {Removal.LineFor(label)}");
             }
         }
     }
@@ -144,6 +149,10 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
             {
                 Differences.Add($"{label} had [Id({member.Id})], which {heir.Name} has now, so its data could belong to either. {Convert}");
             }
+            else if (successor is not null && MovedTupleName(member, successor) is { } moved)
+            {
+                Differences.Add($"{moved} has another position in the tuple of {label}. {Convert}");
+            }
             else if (successor is not null)
             {
                 Compare(old.Part(member.Type), current.Part(successor.Type), label);
@@ -151,7 +160,8 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
             else if (!IsItem && !member.IsSetter && !IsDeclared(old, current, member.Name))
             {
                 var keep = member.Id is { } id ? $"[Id({id})]" : $"[Newtonsoft.Json.JsonProperty(\"{member.Name}\")]";
-                Differences.Add($"{label} is gone. If it was renamed, add {keep} to it. To drop its values: {Removal.LineFor(label)}");
+                Differences.Add($"{label} is gone, or excluded. If it was renamed, add {keep} to it, after \"property:\" on a record's " +
+                    $"parameter. To drop its values: {Removal.LineFor(label)}");
             }
         }
 
@@ -167,17 +177,22 @@ internal sealed class TypeComparison(IReadOnlySet<string> removals, string? upgr
     private static MemberRecord? HeirOfId(MemberRecord old, MemberRecord successor, RecordedType current) =>
         old.Id is { } id && successor.Id is not null && successor.Id != id ? Array.Find(current.Members, one => one.Id == id) : null;
 
+    private static string? MovedTupleName(MemberRecord old, MemberRecord successor) => old.TupleNames?.Index()
+        .FirstOrDefault(one => one.Item is not null && successor.TupleNames?.Contains(one.Item) == true
+            && successor.TupleNames.ElementAtOrDefault(one.Index) != one.Item).Item;
+
     private void CompareSubtypes(RecordedType old, RecordedType current)
     {
         foreach (var subtype in old.Subtypes)
         {
+            // One from another assembly may only be missing from this silo.
+            var mayBeElsewhere = !old.Record.IsUnion && TypeKeys.AssemblyOf(subtype.Key) != TypeKeys.AssemblyOf(old.Key);
             if (current.SuccessorOf(subtype) is { } successor)
             {
                 Compare(subtype, successor, successor.Label);
             }
-            else if (TypeKeys.AssemblyOf(subtype.Key) == TypeKeys.AssemblyOf(old.Key) && !removals.Contains(subtype.Label))
+            else if (!mayBeElsewhere && !removals.Contains(subtype.Label))
             {
-                // One from another assembly may only be missing from this silo.
                 Differences.Add($"{subtype.Label}, a subtype of {current.Label}, is gone. If it was renamed, add " +
                     $"[Alias(\"{subtype.Record.Alias ?? subtype.Label}\")] to it. If no state has one: {Removal.LineFor(subtype.Label)}");
             }

@@ -11,7 +11,7 @@ internal static class TypeKeys
     public static string AssemblyOf(string key) => key.Split(',')[^1].Trim();
 
     /// <summary>Returns all types that a root contains.</summary>
-    public static SortedDictionary<string, TypeRecord> Closure(IEnumerable<string> roots, IReadOnlyDictionary<string, TypeRecord> all)
+    public static Dictionary<string, TypeRecord> Closure(IEnumerable<string> roots, IReadOnlyDictionary<string, TypeRecord> all)
     {
         SortedDictionary<string, TypeRecord> found = new(StringComparer.Ordinal);
         Queue<string> waiting = new(roots);
@@ -23,6 +23,6 @@ internal static class TypeKeys
             }
         }
 
-        return found;
+        return new(found);
     }
 }

@@ -62,7 +62,15 @@ internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProv
     }
 
     public StateType Describe(Type type) =>
-        _states.GetOrAdd(type, static (type, self) => new StateType(type, self.Codecs, self.Names, [.. self._upgrades[type]]), this);
+        _states.GetOrAdd(type, static (type, self) => new StateType(type, self.Codecs, self.Names, self.UpgradesOf(type)), this);
+
+    /// <summary>Returns the functions for the text of a state, in the order of their versions.</summary>
+    public StateUpgrade[] UpgradesOf(Type type)
+    {
+        var subject = StateUpgrade.SubjectOf(type);
+        var declared = _upgrades.Contains(subject) ? subject : GenericSample.StandingFor(subject) ?? subject;
+        return [.. _upgrades[declared].Select(upgrade => upgrade.Within(type))];
+    }
 
     private static void Verify(StateType state, byte[] text)
     {

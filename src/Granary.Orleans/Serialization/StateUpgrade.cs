@@ -11,6 +11,17 @@ internal sealed record StateUpgrade(Type Type, int Version, Action<JsonObject> A
     private const string TypeMarker = "$type";
     private const string ValueMarker = "$value";
 
+    // Orleans' classes around a transactional or event-sourced state, and the paths to the application's part. A star is each item.
+    private static readonly Dictionary<string, string[][]> Wrappers = new()
+    {
+        ["Orleans.Transactions.TransactionalStateRecord`1"] = [["CommittedState"], ["PendingStates", "*", "State"]],
+        ["Orleans.EventSourcing.StateStorage.GrainStateWithMetaData`1"] = [["State"]],
+        ["Orleans.EventSourcing.LogStorage.LogStateWithMetaData`1"] = [["Log", "*"]],
+    };
+
+    /// <summary>Returns the type for which the application declares the upgrades of what is stored with a type.</summary>
+    public static Type SubjectOf(Type stored) => PathsIn(stored) is null ? stored : stored.GenericTypeArguments[0];
+
     /// <summary>Returns the text of a state in the version of this release.</summary>
     /// <exception cref="InvalidOperationException">A function has failed.</exception>
     public static ReadOnlyMemory<byte> ApplyAll(StateType state, ReadOnlyMemory<byte> text)
@@ -43,6 +54,23 @@ internal sealed record StateUpgrade(Type Type, int Version, Action<JsonObject> A
     }
 
     public static int VersionOf(in Header header) => int.Parse(header.Find(Header.Upgrades) ?? "0", CultureInfo.InvariantCulture);
+
+    /// <summary>Returns the function for the whole text of what is stored with a type.</summary>
+    public StateUpgrade Within(Type stored) => PathsIn(stored) is not { } paths ? this : this with
+    {
+        Apply = json => paths.SelectMany(path => Follow(json, path)).Distinct().ToList().ForEach(Apply),
+    };
+
+    private static string[][]? PathsIn(Type stored) =>
+        stored.IsConstructedGenericType ? Wrappers.GetValueOrDefault(stored.GetGenericTypeDefinition().FullName!) : null;
+
+    private static IEnumerable<JsonObject> Follow(JsonNode? node, string[] path) => (node, path) switch
+    {
+        (null, _) => [],
+        (_, []) => node.AsObject().ContainsKey("$ref") ? [] : [node.AsObject()],
+        (_, ["*", .. var rest]) => (node as JsonArray ?? node["$values"]!.AsArray()).SelectMany(item => Follow(item, rest)),
+        (_, [var name, .. var rest]) => Follow(node[name], rest),
+    };
 
     private static Header HeaderOf(ReadOnlySpan<byte> text)
     {

@@ -42,6 +42,10 @@ internal sealed class TypeCodecs(JsonNetSettings settings, IServiceProvider serv
     public bool IsBuiltIn(Type type) => type.IsEnum || JsonNetSettings.IsToken(type)
         || (TypeOrigin.IsFramework(type) && Of(type) is ScalarCodec or RawJsonCodec or CollectionCodec);
 
+    /// <summary>Returns the codec of a type's fields if it has been made, or null.</summary>
+    public ObjectCodec? FieldsOf(Type type) =>
+        _declared.GetValueOrDefault(type) is var codec && codec is OwnCollectionCodec own ? own.Fields : codec as ObjectCodec;
+
     public bool IsService(Type type) => services.GetService<IServiceProviderIsService>()?.IsService(type) == true;
 
     private static Type PublicTypeOf(Type type)

@@ -39,7 +39,7 @@ public sealed class ChangedClassTests(BothServers servers) : IAsyncDisposable
         await _cluster.Deploy(typeof(ReaderGrain), static silo => silo.AddGranaryRemoval($"{Here}.PatronGrain"));
     }
 
-    [Fact]
+    [Fact, Trait(Tier.Name, Tier.Native)]
     public async Task A_silo_without_a_class_and_another_program_start()
     {
         await _cluster.Deploy(typeof(PatronGrain));
@@ -61,7 +61,7 @@ public sealed class ChangedClassTests(BothServers servers) : IAsyncDisposable
         Assert.Contains("[GrainType(\"oldpostman\")]", Assert.Single(await _cluster.Refusal(typeof(NewPostman))), StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, Trait(Tier.Name, Tier.Native)]
     public async Task The_items_of_a_former_namespace_become_dead_letters_until_its_removal_is_declared()
     {
         await _cluster.Deploy(typeof(OldPostman));
@@ -77,7 +77,7 @@ public sealed class ChangedClassTests(BothServers servers) : IAsyncDisposable
         Assert.Single(await _cluster.ListLetters());
     }
 
-    [Fact]
+    [Fact, Trait(Tier.Name, Tier.Native)]
     public async Task A_silo_without_the_class_indexes_its_states_by_the_record()
     {
         var api = await _cluster.Deploy(grainClass: null, AddIndex);

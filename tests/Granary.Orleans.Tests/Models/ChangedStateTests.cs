@@ -1,3 +1,4 @@
+using Granary.Orleans.Tests.OneTxn;
 using Granary.Orleans.Tests.Queues;
 
 namespace Granary.Orleans.Tests.Models;
@@ -81,7 +82,7 @@ public sealed class ChangedStateTests(BothServers servers) : IAsyncDisposable
             static line => Assert.Matches(@"Order\.Currency is new and required", line));
     }
 
-    [Fact]
+    [Fact, Trait(Tier.Name, Tier.Native)]
     public async Task An_upgrade_runs_once_for_each_state_and_an_older_release_refuses_its_result()
     {
         await StorePaidOrder();
@@ -109,7 +110,7 @@ public sealed class ChangedStateTests(BothServers servers) : IAsyncDisposable
             });
     }
 
-    [Fact]
+    [Fact, Trait(Tier.Name, Tier.Native)]
     public async Task A_type_without_data_may_change_and_the_earlier_release_is_then_compared_again()
     {
         await _cluster.Deploy(Deployments.Holding<First.Order>());
@@ -119,7 +120,7 @@ public sealed class ChangedStateTests(BothServers servers) : IAsyncDisposable
         Assert.Contains(await _cluster.Refusal(Deployments.Holding<First.Order>()), static line => line.Contains("Currency is gone"));
     }
 
-    [Fact]
+    [Fact, Trait(Tier.Name, Tier.Native)]
     public async Task A_new_member_does_not_get_the_data_of_one_that_has_had_its_name()
     {
         await _cluster.Deploy(Deployments.Holding<Original>());
@@ -138,7 +139,7 @@ public sealed class ChangedStateTests(BothServers servers) : IAsyncDisposable
         Assert.Equal(new Reused(301, 7), (await _cluster.Read<Reused>()).State);
     }
 
-    [Fact]
+    [Fact, Trait(Tier.Name, Tier.Native)]
     public async Task A_single_value_can_become_a_class()
     {
         await _cluster.Deploy(Deployments.Holding<int>());
@@ -153,6 +154,20 @@ public sealed class ChangedStateTests(BothServers servers) : IAsyncDisposable
             }));
 
         Assert.Equal(new Original(50), (await _cluster.Read<Original>()).State);
+    }
+
+    [Fact, Trait(Tier.Name, Tier.Native)]
+    public async Task An_upgrade_builds_the_index_of_its_states_again()
+    {
+        await _cluster.Deploy(Deployments.Holding<Original>(), AddIndex);
+        await _cluster.Change<Original>(static _ => new Original(5));
+
+        await _cluster.Deploy(Deployments.Holding<Original>(), static silo =>
+            AddIndex(silo.AddGranaryUpgrade<Original>(1, static json => json["Credit"] = (int)json["Credit"]! * 100)));
+
+        Assert.Equal(1, await _cluster.States().Find<Original>("credit", 500).CountAsync(TestContext.Current.CancellationToken));
+
+        static void AddIndex(ISiloBuilder silo) => silo.AddGranaryIndex<Original>("credit", static state => state.Credit);
     }
 
     [Fact]

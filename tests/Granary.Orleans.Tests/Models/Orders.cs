@@ -45,7 +45,7 @@ internal static class Compatible
 {
     public enum Stage
     {
-        New,
+        Open,
         Paid,
         Cancelled,
         Refunded,

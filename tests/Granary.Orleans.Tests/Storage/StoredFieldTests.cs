@@ -171,7 +171,7 @@ public sealed class StoredFieldTests
     [InlineData("""{"Lines":{"Article":"tea"}}""", "needs a JSON array")]
     [InlineData("""{"Lines":[{"$ref":"9"}]}""", "$id 9")]
     [InlineData("""{"Lines":[{"$id":"2","Article":"a"},{"$id":"2","Article":"b"}]}""", "Two objects have the $id 2")]
-    [InlineData("""{"Notes":{"a":"1","A":"2"}}""", "two of its keys")]
+    [InlineData("""{"Notes":{"a":"1","A":"2"}}""", "Two of its keys")]
     [InlineData("""{"Number":1} {}""", "cannot be read")]
     [InlineData("""{"Number":1""", "cannot be read")]
     public void A_damaged_text_is_an_error_that_names_the_place(string members, string expected)

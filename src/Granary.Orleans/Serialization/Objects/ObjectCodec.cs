@@ -19,6 +19,7 @@ internal sealed class ObjectCodec : TypeCodec
     private readonly bool _hasLogic;
     private Dictionary<string, int> _byName = [];
     private Dictionary<string, int> _byStem = [];
+    private Dictionary<string, string> _stored = [];
     private HashSet<string> _removedStems = [];
 
     public ObjectCodec(ObjectDescription description, TypeCodecs codecs)
@@ -30,7 +31,8 @@ internal sealed class ObjectCodec : TypeCodec
         _isReference = !Type.IsValueType;
         _hasLogic = description.Creator is not null || _members.Length > description.Fields.Length
             || Array.Exists(description.Fields, static field => field.Getter is not null);
-        UseStoredNames([], removed: []);
+        var sample = GenericSample.StandingFor(Type) is { } type ? codecs.FieldsOf(type) : null;
+        UseStoredNames(sample?._stored ?? [], sample?._removedStems ?? []);
     }
 
     public ObjectDescription Description { get; }
@@ -63,7 +65,7 @@ internal sealed class ObjectCodec : TypeCodec
             byStem.TryAdd(TypeFields.Stem(member.Name), index);
         }
 
-        (_byName, _byStem, _removedStems) = (byName, byStem, [.. removed.Select(TypeFields.Stem)]);
+        (_byName, _byStem, _stored, _removedStems) = (byName, byStem, stored, [.. removed.Select(TypeFields.Stem)]);
     }
 
     public override void Write(StateWriter writer, object value, in Slot slot)

@@ -120,11 +120,22 @@ internal sealed class ScalarCodec : TypeCodec
 
         if (json.TokenType == _token && _parse(ref json) is { } value)
         {
-            return value;
+            // A later release may have widened the member.
+            return value is float single && !reader.HasProperties && !IsExactly(single, json.ValueSpan)
+                ? throw new FormatException("Its value does not fit into a float. Declare it as a double.")
+                : value;
         }
 
         var isFalse = json.TokenType == JsonTokenType.False && _token == JsonTokenType.True;
         return isFalse ? False : ConvertedCodec.Read(reader, reader.TakeText(ref json, header), Type);
+    }
+
+    private static bool IsExactly(float value, ReadOnlySpan<byte> number)
+    {
+        Span<byte> text = stackalloc byte[40];
+        value.TryFormat(text, out var length, format: default, Invariant);
+        var stored = double.Parse(number, Invariant);
+        return stored == value || stored == double.Parse(text[..length], Invariant);
     }
 
     private object? ValueOfEmpty() => _wasObject ? Activator.CreateInstance(Type) : throw new FormatException("It lacks its $value.");
