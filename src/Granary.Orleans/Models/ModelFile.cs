@@ -7,6 +7,13 @@ namespace Granary.Orleans.Models;
 /// <summary>A <see cref="ModelHistory"/> in a file. Without a store, each difference counts.</summary>
 internal static class ModelFile
 {
+    private static readonly JsonSerializerOptions Readable = new(ModelJson.Default.Options)
+    {
+        WriteIndented = true,
+        NewLine = "\n",
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+    };
+
     /// <summary>Returns the history with the silo's model.</summary>
     /// <exception cref="OrleansConfigurationException">The models differ.</exception>
     public static ModelHistory Compare(IServiceProvider services, ModelHistory history)
@@ -37,15 +44,7 @@ internal static class ModelFile
 
     public static void Write(string path, ModelHistory history)
     {
-        var options = new JsonSerializerOptions(ModelJson.Default.Options)
-        {
-            WriteIndented = true,
-            NewLine = "\n",
-            Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-        };
         Directory.CreateDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
-        var temporary = $"{path}.tmp";
-        File.WriteAllText(temporary, JsonSerializer.Serialize(history, options) + '\n');
-        File.Move(temporary, path, overwrite: true);
+        File.WriteAllText(path, JsonSerializer.Serialize(history, Readable) + '\n');
     }
 }

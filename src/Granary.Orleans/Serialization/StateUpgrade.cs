@@ -11,6 +11,8 @@ internal sealed record StateUpgrade(Type Type, int Version, Action<JsonObject> A
     private const string TypeMarker = "$type";
     private const string ValueMarker = "$value";
 
+    private static readonly JsonSerializerOptions Deep = new() { MaxDepth = StateWriter.MaxDepth };
+
     // Orleans' classes around a transactional or event-sourced state, and the paths to the application's part. A star is each item.
     private static readonly Dictionary<string, string[][]> Wrappers = new()
     {
@@ -43,7 +45,7 @@ internal sealed record StateUpgrade(Type Type, int Version, Action<JsonObject> A
             }
 
             // The line break tells the text of earlier releases from that of Orleans.
-            var written = Finish(state, json).ToJsonString(new JsonSerializerOptions { MaxDepth = StateWriter.MaxDepth });
+            var written = Finish(state, json).ToJsonString(Deep);
             return Encoding.UTF8.GetBytes(text.Span[^1] == '\n' ? written + '\n' : written);
         }
         catch (Exception failure) when (LargeStack.IsOfData(failure))
