@@ -36,7 +36,7 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
 
     /// <summary>Returns the message of a refusal.</summary>
     public static string Describe(IEnumerable<Difference> differences) =>
-        "This release would lose or misread data that another has stored. See \"Changing your application\" in Granary's manual.\n" +
+        "This release would lose or misread data. See \"Changing your application\".\n" +
         string.Join('\n', differences.Select(static one => $"- {one.Text}").Distinct());
 
     private static bool IsSuccessor(ClassRecord old, ClassRecord added, bool isSameProgram)
