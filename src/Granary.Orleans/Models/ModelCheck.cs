@@ -48,9 +48,10 @@ internal sealed class ModelCheck(IOptions<ClusterMembershipOptions> membership, 
 
     private async Task<bool> TryRecord(ModelStore store, CancellationToken cancellationToken)
     {
-        var stored = await store.Read(cancellationToken);
-        var silo = new SiloModel(services, stored.History);
-        var differences = ModelComparison.Run(silo, stored.History);
+        var reading = Task.Run(() => store.Read(cancellationToken), cancellationToken);
+        var silo = new SiloModel(services);
+        var stored = await reading;
+        var differences = ModelComparison.Run(silo.Continue(stored.History), stored.History);
         var data = ActivatorUtilities.CreateInstance<AffectedData>(services);
         if (await data.Filter(differences, cancellationToken) is [_, ..] harmful)
         {

@@ -31,7 +31,7 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
     {
         var renamed = found.Where(static one => one.Successor is not null).DistinctBy(static one => one.Successor)
             .ToDictionary(static one => one.Successor!, static one => one.Old.GrainType);
-        return renamed.Count == 0 ? [] : Run(new SiloModel(services, history, renamed), history);
+        return renamed.Count == 0 ? [] : Run(new SiloModel(services, renamed).Continue(history), history);
     }
 
     /// <summary>Returns the message of a refusal.</summary>

@@ -18,7 +18,7 @@ internal static class ModelFile
     /// <exception cref="OrleansConfigurationException">The models differ.</exception>
     public static ModelHistory Compare(IServiceProvider services, ModelHistory history)
     {
-        var silo = new SiloModel(services, history);
+        var silo = new SiloModel(services).Continue(history);
         if (ModelComparison.Run(silo, history) is [_, ..] differences)
         {
             var later = ModelComparison.RunAfterRenames(services, history, differences);

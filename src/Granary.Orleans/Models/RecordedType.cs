@@ -1,7 +1,7 @@
 namespace Granary.Orleans.Models;
 
 /// <summary>A recorded type, with the types that its members name.</summary>
-internal readonly record struct RecordedType(string Key, IReadOnlyDictionary<string, TypeRecord> All)
+internal sealed record RecordedType(string Key, IReadOnlyDictionary<string, TypeRecord> All)
 {
     public TypeRecord Record => All[Key];
 

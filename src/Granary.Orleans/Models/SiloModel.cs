@@ -27,9 +27,8 @@ internal sealed class SiloModel
     private readonly HashSet<Type> _roots = [];
 
     /// <param name="services">Those of the silo.</param>
-    /// <param name="history">The recorded models.</param>
     /// <param name="renamed">By a class's grain type, another that it is assumed to have.</param>
-    public SiloModel(IServiceProvider services, ModelHistory history, Dictionary<string, string>? renamed = null)
+    public SiloModel(IServiceProvider services, Dictionary<string, string>? renamed = null)
     {
         _services = services;
         _grains = services.GetRequiredService<GrainModels>();
@@ -41,22 +40,27 @@ internal sealed class SiloModel
 
         var own = _grains.All.Where(static one => !TypeOrigin.IsFramework(one.Class)).ToList();
         var described = own.Select(Describe)
-            .Select(one => one with { GrainType = renamed?.GetValueOrDefault(one.GrainType) ?? one.GrainType })
-            .OrderBy(static one => one.GrainType, StringComparer.Ordinal).ToList();
-        PairWith(history, described);
-        RefuseUpgradesOfParts();
-        Classes = described.FindAll(one => Array.Exists(one.States, static state => !state.IsElsewhere) || one.HasReminders
-            || one.Namespaces is not [] || history.Classes.Exists(old => old.GrainType == one.GrainType));
-        var name = services.GetService<IHostEnvironment>()?.ApplicationName ?? "";
-        Program = new ProgramRecord(name, [.. Classes.Select(static one => one.GrainType)]);
+            .Select(one => renamed?.GetValueOrDefault(one.GrainType) is { } type ? one with { GrainType = type } : one);
+        Classes = [.. described.OrderBy(static one => one.GrainType, StringComparer.Ordinal)];
     }
 
-    /// <summary>Those that can have stored data.</summary>
+    /// <summary>After <see cref="Continue"/>, only those that can have stored data.</summary>
     public List<ClassRecord> Classes { get; }
 
-    public ProgramRecord Program { get; }
+    public ProgramRecord Program => field ??= new(
+        _services.GetService<IHostEnvironment>()?.ApplicationName ?? "", [.. Classes.Select(static one => one.GrainType)]);
 
     public IReadOnlySet<string> Removals { get; }
+
+    /// <summary>Takes the stored names from a history, and returns itself. It must precede every other call.</summary>
+    public SiloModel Continue(ModelHistory history)
+    {
+        PairWith(history);
+        RefuseUpgradesOfParts();
+        Classes.RemoveAll(one => Array.TrueForAll(one.States, static state => state.IsElsewhere)
+            && one is { HasReminders: false, Namespaces: [] } && !history.Classes.Exists(old => old.GrainType == one.GrainType));
+        return this;
+    }
 
     /// <summary>A class that has run before needs no comparison, which lets a rollback start.</summary>
     public List<ClassRecord> NewClassesIn(ModelHistory history)
@@ -116,10 +120,10 @@ internal sealed class SiloModel
     }
 
     // A silo may query the states of a class that it lacks.
-    private void PairWith(ModelHistory history, List<ClassRecord> described)
+    private void PairWith(ModelHistory history)
     {
-        var own = described.ToDictionary(static one => one.GrainType);
-        List<(string Key, RecordedType Earlier)> roots = [];
+        var own = Classes.ToDictionary(static one => one.GrainType);
+        Dictionary<string, List<RecordedType>> roots = [];
         foreach (var old in history.Classes)
         {
             foreach (var state in old.States.Where(static one => one.IsDescribed))
@@ -130,14 +134,16 @@ internal sealed class SiloModel
                 if (key is not null)
                 {
                     var earlier = new RecordedType(state.Type!, old.Types);
-                    roots.Add((new RecordedType(key, _states.Records).ReaderOf(earlier).Key, earlier));
+                    key = new RecordedType(key, _states.Records).ReaderOf(earlier).Key;
+                    roots.TryAdd(key, []);
+                    roots[key].Add(earlier);
                 }
             }
         }
 
-        foreach (var root in roots.GroupBy(static one => one.Key, static one => one.Earlier))
+        foreach (var (key, earlier) in roots)
         {
-            _names.Pair(root.Key, root);
+            _names.Pair(key, earlier);
         }
 
         _names.Complete(history.Classes);

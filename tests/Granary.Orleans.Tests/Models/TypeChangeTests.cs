@@ -36,7 +36,7 @@ public sealed class TypeChangeTests
     {
         using var first = HostOf(typeof(Old.IBox));
         using var second = HostOf(typeof(Renamed.IBox));
-        new SiloModel(second.Services, ModelFile.Compare(first.Services, new ModelHistory([], []))).ApplyNames();
+        new SiloModel(second.Services).Continue(ModelFile.Compare(first.Services, new ModelHistory([], []))).ApplyNames();
 
         var text = SerializerOf(second).Serialize<Renamed.IBox>(new Renamed.Box<int> { Amount = 7 });
 
