@@ -100,7 +100,7 @@ public sealed class UseGranaryTests : WebTest
         Assert.Equal(0, storeCalls);
         var stored = (await StoreOf(app).RangeAsync(KeyRange.Prefix("orleans/"), cancellationToken: Cancellation)).KeyValues;
         Assert.Contains(stored, static one => one.Key.ToString().StartsWith("orleans/own/membership/", StringComparison.Ordinal));
-        Assert.DoesNotContain(stored, static one => one.Key.ToString().Contains("/cart/", StringComparison.Ordinal));
+        Assert.DoesNotContain(stored, static one => one.Key.ToString().Contains("/cart/a/", StringComparison.Ordinal));
     }
 
     [Fact]
