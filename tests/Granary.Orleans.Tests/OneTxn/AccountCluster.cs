@@ -62,7 +62,13 @@ internal static class AccountCluster
         Actions[id] = action;
         if (at is not null)
         {
-            RequestContext.Set(IPlacementDirector.PlacementHintKey, at.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress);
+            // Orleans ignores the hint until the caller's silo knows the other and its classes.
+            var silo = at.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+            var statuses = cluster.Services.GetRequiredService<ISiloStatusOracle>();
+            var manifests = cluster.Services.GetRequiredService<IClusterManifestProvider>();
+            await cluster.Await("the silo is known", () =>
+                statuses.GetApproximateSiloStatus(silo) == SiloStatus.Active && manifests.Current.Silos.ContainsKey(silo));
+            RequestContext.Set(IPlacementDirector.PlacementHintKey, silo);
         }
 
         await cluster.Grain<IUserGrain>(key).Run(id);

@@ -40,6 +40,7 @@ public sealed class IndexUniquenessTests(BothServers servers) : IAsyncDisposable
         using var hold = new HeldWrites(folded, "/user/b/");
         var second = _cluster.Save("b", new Account { Email = "Same" }, folded);
         await hold.Reached;
+        Assert.Null(await _cluster.Store.GetAsync(_cluster.KeyOf("b"), cancellationToken: Cancellation));
 
         // The repair of the other definition's entry waits too, as it may by chance.
         var holdClaim = folded.Calls().OnWrite;
