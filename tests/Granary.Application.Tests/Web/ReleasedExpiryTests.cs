@@ -3,7 +3,7 @@ using Granary.Upgrade.Fixtures;
 namespace Granary.Application.Tests.Web;
 
 /// <summary>The states of a release expire at their time, and not before.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class ReleasedExpiryTests
 {
     public static TheoryData<string, string> Fixtures => ReleasedShop.Named(Fixture.Expiries);

@@ -4,7 +4,7 @@ using static Granary.Upgrade.Fixtures.FixtureScheduled;
 namespace Granary.Application.Tests.Web;
 
 /// <summary>The items that a release has scheduled arrive at their time, unless they are replaced or canceled.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class ReleasedScheduleTests
 {
     public static TheoryData<string, string> Fixtures => ReleasedShop.Named(Fixture.Scheduled);

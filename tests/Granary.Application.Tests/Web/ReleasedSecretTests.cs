@@ -5,7 +5,7 @@ using Granary.Upgrade.Fixtures;
 namespace Granary.Application.Tests.Web;
 
 /// <summary>A cluster that a release has closed with a secret opens with that secret, and stays closed.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class ReleasedSecretTests
 {
     public static TheoryData<string, string> Fixtures => ReleasedShop.Named(Fixture.Secret);
