@@ -65,10 +65,10 @@ public sealed class EditionTests : IDisposable
             $"--Orleans:Endpoints:SiloPort={LoopbackPorts.Take()}", "--Orleans:Endpoints:GatewayPort=0",
             "--Orleans:Endpoints:AdvertisedIPAddress=127.0.0.1",
         ];
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-        patience.CancelAfter(Generous);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        timeout.CancelAfter(Generous);
         var program = Path.Combine(Project, "bin", $"{edition}", "net11.0", "Granary.TestLibrary");
-        var result = await Tool.End(Tool.Start(program, arguments), patience.Token);
+        var result = await Tool.End(Tool.Start(program, arguments), timeout.Token);
         Assert.True(result.ExitCode == exitCode, $"Edition {edition} has ended {commands} with {result.ExitCode}: {result.All}");
         return result.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
     }

@@ -126,7 +126,7 @@ internal sealed partial class IndexMaintenance(
         }
         catch (Exception exception) when (exception is IndexNotReadyException or GranaryException { Reason: FailureReason.StoreFull })
         {
-            // The silo must start, so that the application can free the store. The follower goes on in the background.
+            // The silo must start, so that the application can free the store. The follower continues in the background.
             LogFailed(logger, index, exception.Message, suppressed: "");
         }
     }
