@@ -15,7 +15,6 @@ internal static class Observability
     public static void AddTo(ISiloBuilder silo)
     {
         var services = silo.Services;
-        services.ConfigureOptions<QuietQueueAgents>();
         services.AddHealthChecks();
         services.PostConfigure<HealthCheckServiceOptions>(AddCheck);
         services.ConfigureOpenTelemetryMeterProvider(static meters => meters.AddMeter("Granary.*"));

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using Granary.Orleans.Internals;
-using Granary.Orleans.Queues.Agent;
+using Granary.Orleans.Queues.Readers;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.Runtime;

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text.Json;
 using Granary.Client;
 using Granary.Orleans.Queues;
 
@@ -32,6 +33,15 @@ public sealed class DeadLetters
 
             rest = KeyRange.Between($"{last.Key}\0", rest.End);
         }
+    }
+
+    /// <summary>Lists the deliveries that are being retried, the oldest first. Each appears within a second of its first failure.</summary>
+    /// <remarks>The list has at most 20 of each queue.</remarks>
+    public async Task<IReadOnlyList<FailingDelivery>> ListFailingAsync(CancellationToken cancellationToken = default)
+    {
+        var queues = await _services.Client.RangeAsync(KeyRange.Prefix(_services.Keys.Failures), cancellationToken: cancellationToken);
+        var failures = queues.KeyValues.SelectMany(static queue => JsonSerializer.Deserialize<StoredFailures>(queue.Value.Span)!.Oldest);
+        return [.. failures.OrderBy(static one => one.Since).Select(static one => new FailingDelivery(one))];
     }
 
     /// <summary>

@@ -29,6 +29,6 @@ public sealed class GranaryQueueOptions
     /// </summary>
     public bool DropItemsIfNotResumed { get; set; }
 
-    /// <summary>The agent and the grain of a stream keep about 6 KB for it. All streams get a tenth of the memory.</summary>
-    internal long MaxIdleStreams { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 10 / 6000;
+    /// <summary>An idle stream takes up to 2 KB. All of them get a tenth of the memory.</summary>
+    internal long MaxIdleStreams { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 10 / 2000;
 }

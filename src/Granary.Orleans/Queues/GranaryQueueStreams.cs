@@ -1,12 +1,14 @@
 using Granary.Orleans.Due;
 using Granary.Orleans.Internals;
 using Granary.Orleans.Queues;
-using Granary.Orleans.Queues.Agent;
+using Granary.Orleans.Queues.Readers;
 using Granary.Orleans.Queues.Subscribers;
+using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans;
 using Orleans.Hosting;
+using Orleans.Providers;
 using Orleans.Runtime;
 using Orleans.Streams;
 
@@ -32,12 +34,11 @@ public static class GranaryQueueStreams
     {
         if (TryAdd(builder.Services, name, configure))
         {
-            OrleansInternals.AgentCalls.Check(builder.Services);
-            OrleansInternals.AgentBehavior.Check(builder.Services);
+            OrleansInternals.SubscriberCalls.Check(builder.Services);
             OrleansInternals.PubSub.Check(builder.Services);
-            builder.AddPersistentStreams(name, AdapterOf, static streams => streams.ConfigurePullingAgent(AgentOptions.Configure));
-            AddFirst<IOutgoingGrainCallFilter, AgentCallFilter>(builder.Services);
+            builder.AddPersistentStreams(name, AdapterOf, static _ => { });
             AddSubscribers(builder.Services);
+            AddReaders(builder.Services, name);
             DueReaders.Add(builder.Services, host => host.GetRequiredKeyedService<QueueServices>(name).Scheduled);
         }
     }
@@ -57,6 +58,14 @@ public static class GranaryQueueStreams
         services.TryAddSingleton(static host => new QueueSubscribers(host.GetRequiredService<SubscriberRecords>()));
     }
 
+    private static void AddReaders(IServiceCollection services, string name)
+    {
+        StoreResets.AddTo(services);
+        services.AddKeyedSingleton<SubscriptionLookup>(name).AddKeyedSingleton<QueueReaders>(name);
+        services.AddKeyedSingleton<IControllable>(name, static (host, key) => host.GetRequiredKeyedService<QueueReaders>(key));
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(host => host.GetRequiredKeyedService<QueueReaders>(name));
+    }
+
     private static IQueueAdapterFactory AdapterOf(IServiceProvider services, string name) =>
         new QueueAdapter(services.GetRequiredKeyedService<QueueServices>(name), services);
 
@@ -74,7 +83,7 @@ public static class GranaryQueueStreams
             .Validate(static one => one.MaxBacklogBytes > 0, "GranaryQueueOptions.MaxBacklogBytes must be positive.")
             .Validate(static one => one.RetryTime > TimeSpan.Zero, "GranaryQueueOptions.RetryTime must be positive.");
         services.AllowClientExceptions().AddMetrics();
-        AddFirst<IIncomingGrainCallFilter, SubscriberCallFilter>(services);
+        AddCallFilter(services);
         services.TryAddSingleton<StoreFaultLog>();
         services.TryAddSingleton<QueueMetrics>();
         services.TryAddSingleton(static host => new GranaryScheduler(host));
@@ -88,15 +97,12 @@ public static class GranaryQueueStreams
         return true;
     }
 
-    // The first filter is the outermost one, so the application's filters see the subscriber's own outcome, and cannot delay ours.
-    private static void AddFirst<TKind, TFilter>(IServiceCollection services)
-        where TKind : class
-        where TFilter : class, TKind
+    // The first filter is the outermost one, so the application's filters see the subscriber's own outcome.
+    private static void AddCallFilter(IServiceCollection services)
     {
-        if (!services.Any(static service => service.ServiceType == typeof(TFilter)))
+        if (!services.Any(static service => !service.IsKeyedService && service.ImplementationType == typeof(SubscriberCallFilter)))
         {
-            services.AddSingleton<TFilter>();
-            services.Insert(0, ServiceDescriptor.Singleton<TKind>(static provider => provider.GetRequiredService<TFilter>()));
+            services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter, SubscriberCallFilter>());
         }
     }
 }

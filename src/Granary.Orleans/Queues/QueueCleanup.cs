@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Granary.Client;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Storage;
 using Granary.Platform;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
@@ -9,15 +10,15 @@ namespace Granary.Orleans.Queues;
 
 /// <summary>Deletes a queue's delivered entries and stores its checkpoints, and retries until the queue changes its silo.</summary>
 /// <remarks>A stream's changes are made in order, so the entries that remain after a crash are always its last ones.</remarks>
-[SuppressMessage("Design", "CA1001", Justification = "Finish cancels the source, which ends its timer.")]
-internal sealed partial class QueueCleanup(QueueServices services, int queue)
+[SuppressMessage("Design", "CA1001", Justification = "Finish disposes of the source.")]
+internal sealed partial class QueueCleanup(QueueServices services, int queue, StoreEpoch epoch)
 {
     // A busy stream's deletions share a txn. A crash delivers the entries of this time again.
     private static readonly TimeSpan CollectionTime = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
-    private readonly CancellationTokenSource _abandoned = new();
+    private readonly CancellationTokenSource _abandoned = CancellationTokenSource.CreateLinkedTokenSource(epoch.Ended);
     private readonly Dictionary<StreamId, (Queue<Change> Waiting, Task Writing)> _streams = [];
     private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
@@ -40,13 +41,17 @@ internal sealed partial class QueueCleanup(QueueServices services, int queue)
     public void DeleteCheckpoint(StreamId stream) => Enqueue(stream, new Change(services.Keys.Checkpoint(queue, stream), Value: null));
 
     /// <summary>Waits for the remaining changes. The queue's next silo delivers the entries that are not deleted in time.</summary>
-    public Task Finish(TimeSpan timeout)
+    public async Task Finish(TimeSpan timeout)
     {
-        _abandoned.CancelAfter(timeout);
+        Task writing;
         lock (_gate)
         {
-            return Task.WhenAll(_streams.Values.Select(static stream => stream.Writing));
+            writing = Task.WhenAll(_streams.Values.Select(static stream => stream.Writing));
         }
+
+        _abandoned.CancelAfter(timeout);
+        await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _abandoned.Dispose();
     }
 
     [LoggerMessage(3, LogLevel.Warning, "Cannot record the deliveries of {Stream}; retrying: {Reason}")]
@@ -67,17 +72,28 @@ internal sealed partial class QueueCleanup(QueueServices services, int queue)
 
     private async Task WriteAll(StreamId stream)
     {
+        var hasFailed = false;
         await Task.Delay(CollectionTime);
         for (var maxDeletions = StoreWrite.MaxOperations; NextWrite(stream, maxDeletions) is { } write;)
         {
             try
             {
+                // After an outage, the store may be a restored one, in which these entries are not delivered.
+                if (hasFailed)
+                {
+                    await epoch.Read(services.Client, services.Keys.QueueCount, options: null, _abandoned.Token);
+                }
+
+                _abandoned.Token.ThrowIfCancellationRequested();
                 await services.Write(write, _abandoned.Token);
+                hasFailed = false;
                 Remove(stream, write.Then.Length);
                 await Task.Delay(write.ValueBytes == 0 && write.Then.Length < maxDeletions ? CollectionTime : TimeSpan.Zero);
             }
             catch (Exception exception) when (!_abandoned.IsCancellationRequested)
             {
+                hasFailed = true;
+
                 // The server may allow fewer operations in a txn.
                 maxDeletions = exception is GranaryException { StatusCode: Grpc.Core.StatusCode.InvalidArgument } ? 1 : maxDeletions;
                 if (_warnings.TryPass())

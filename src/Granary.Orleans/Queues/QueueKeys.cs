@@ -25,6 +25,9 @@ internal sealed class QueueKeys(string serviceId, string provider)
 
     public string DeadLetters => $"{_prefix}dead/";
 
+    /// <summary>The prefix of each queue's <see cref="StoredFailures"/>. They do not count as a backlog.</summary>
+    public string Failures { get; } = $"orleans/{Uri.EscapeDataString(serviceId)}/failures/{Uri.EscapeDataString(provider)}/";
+
     /// <summary>The entries and checkpoints of all queues. A colon is the character after the digits.</summary>
     public KeyRange Entries => KeyRange.Between($"{_prefix}0", $"{_prefix}:");
 

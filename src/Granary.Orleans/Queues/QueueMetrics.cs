@@ -8,12 +8,14 @@ internal sealed class QueueMetrics
 {
     private readonly ConcurrentDictionary<IObservedQueue, KeyValuePair<string, object?>[]> _owned = new();
     private readonly Counter<long> _rejections;
+    private readonly Counter<long> _failures;
     private readonly Counter<long> _deadLetters;
 
     public QueueMetrics(IMeterFactory meters)
     {
         var meter = meters.Create("Granary.Orleans");
         _rejections = meter.CreateCounter<long>("granary.queue.rejections", "{write}", "Writes that a full queue has rejected.");
+        _failures = meter.CreateCounter<long>("granary.queue.failures", "{attempt}", "Attempts to deliver that have failed.");
         _deadLetters = meter.CreateCounter<long>("granary.queue.dead_letters", "{letter}", "Deliveries that have become dead letters.");
         meter.CreateObservableGauge("granary.queue.backlog", Backlogs, "By", "The undelivered items of each queue that this silo reads.");
         meter.CreateObservableGauge(
@@ -25,6 +27,8 @@ internal sealed class QueueMetrics
     public void Forget(IObservedQueue observed) => _owned.TryRemove(observed, out _);
 
     public void CountRejection(string provider) => _rejections.Add(1, Tag(provider));
+
+    public void CountFailure(string provider) => _failures.Add(1, Tag(provider));
 
     public void CountDeadLetter(string provider) => _deadLetters.Add(1, Tag(provider));
 

@@ -62,3 +62,9 @@ internal sealed record StoredCheckpoint([property: Id(0)] StreamId Stream, [prop
 /// <summary>The token of the last message that a subscription has taken.</summary>
 [GenerateSerializer, Alias("Granary.QueuePosition")]
 internal sealed record StoredPosition([property: Id(0)] Guid Subscription, [property: Id(1)] long Revision, [property: Id(2)] int Index);
+
+/// <summary>How many deliveries of a queue are failing, and those that have failed longest. It is a stored format, as JSON.</summary>
+internal sealed record StoredFailures(int Count, StoredFailure[] Oldest);
+
+internal sealed record StoredFailure(
+    string? Namespace, string Key, Guid Subscription, string Subscriber, string Error, int Attempts, DateTimeOffset Since);

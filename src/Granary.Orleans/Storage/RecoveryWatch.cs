@@ -1,5 +1,4 @@
 using Granary.Client;
-using Granary.Orleans.Internals;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -15,47 +14,33 @@ namespace Granary.Orleans.Storage;
 /// <remarks>
 /// Orleans lists an activation before it reads its state, and the <see cref="RecoveryNotice"/> is committed with the new state. So every
 /// activation that has read the replaced state is listed when the notice arrives. Its ETag keeps it from saving at its deactivation.
+/// The watch also notices a reset of the store in a silo that reads no queue.
 /// </remarks>
 internal sealed partial class RecoveryWatch(
-    IGranaryClient client, IOptions<ClusterOptions> cluster, IServiceProvider services, ILogger<RecoveryWatch> logger)
+    IGranaryClient client, IOptions<ClusterOptions> cluster, StoreResets resets, ILogger<RecoveryWatch> logger)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan DeniedInterval = TimeSpan.FromMinutes(1);
     private static readonly DeactivationReason Reason = new(DeactivationReasonCode.ApplicationRequested, "Its state was recovered.");
 
     private readonly string _key = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + RecoveryNotice.Name;
     private readonly CancellationTokenSource _ending = new();
+
+    // That of the first read; null if it has succeeded.
+    private readonly TaskCompletionSource<Exception?> _firstFailure = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _watching = Task.CompletedTask;
 
     // The version of the last notice; 0 while there is none, and null before the first read.
     private long? _version;
 
-    private IEnumerable<KeyValuePair<GrainId, IGrainContext>> Activations =>
-        (IEnumerable<KeyValuePair<GrainId, IGrainContext>>)services.GetRequiredService(Type.GetType(OrleansInternals.ActivationsType)!);
-
     public static void AddTo(IServiceCollection services)
     {
-        if (OrleansInternals.Activations.Check(services))
-        {
-            services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, RecoveryWatch>());
-        }
+        StoreResets.AddTo(services);
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, RecoveryWatch>());
     }
 
-    // At an earlier stage, a store that shares this silo does not serve watches yet.
-    public void Participate(ISiloLifecycle observer) => observer.Subscribe(
-        nameof(RecoveryWatch),
-        ServiceLifecycleStage.ApplicationServices,
-        _ =>
-        {
-            _watching = Task.Run(WatchUntilEnd, CancellationToken.None);
-            return Task.CompletedTask;
-        },
-        async _ =>
-        {
-            await _ending.CancelAsync();
-            await _watching;
-        });
+    public void Participate(ISiloLifecycle observer) =>
+        observer.Subscribe(nameof(RecoveryWatch), ServiceLifecycleStage.ApplicationServices, Start, Stop);
 
     public void Dispose() => _ending.Dispose();
 
@@ -68,39 +53,51 @@ internal sealed partial class RecoveryWatch(
     [LoggerMessage(3, LogLevel.Debug, "The watch on {Key} failed; retrying: {Reason}")]
     private static partial void LogFailed(ILogger logger, string key, string reason);
 
-    [LoggerMessage(4, LogLevel.Warning, "Grains will keep serving a state that a recovery replaces. Allow this silo's user to read {Key}.")]
-    private static partial void LogDenied(ILogger logger, string key);
+    private async Task Start(CancellationToken cancellationToken)
+    {
+        _watching = Task.Run(WatchUntilEnd, CancellationToken.None);
+        if (await _firstFailure.Task.WaitAsync(cancellationToken) is GranaryException { StatusCode: StatusCode.PermissionDenied } denied)
+        {
+            await Stop(cancellationToken);
+            throw new OrleansConfigurationException(
+                $"The silo's user may not read {_key}, so grains would keep a state that a recovery replaces. Grant that.", denied);
+        }
+    }
+
+    private async Task Stop(CancellationToken cancellationToken)
+    {
+        await _ending.CancelAsync();
+        await _watching;
+    }
 
     private async Task WatchUntilEnd()
     {
         var ending = _ending.Token;
-        var wasDenied = false;
+        var epoch = resets.Epoch;
         while (!ending.IsCancellationRequested)
         {
             try
             {
-                await Watch(ending);
+                // A reset has deactivated all grains, and the versions of the notice start again.
+                _version = epoch.HasEnded ? null : _version;
+                epoch = resets.Epoch;
+                await Watch(epoch, ending);
             }
             catch (Exception exception)
             {
-                var isDenied = exception is GranaryException { StatusCode: StatusCode.PermissionDenied };
-                if (isDenied && !wasDenied)
-                {
-                    LogDenied(logger, _key);
-                }
-
-                wasDenied |= isDenied;
+                _firstFailure.TrySetResult(exception);
                 LogFailed(logger, _key, exception.Message);
-                await Task.Delay(isDenied ? DeniedInterval : RetryInterval, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(RetryInterval, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
 
-    private async Task Watch(CancellationToken cancellationToken)
+    private async Task Watch(StoreEpoch epoch, CancellationToken cancellationToken)
     {
-        var current = await client.RangeAsync(_key, cancellationToken: cancellationToken);
+        var current = await epoch.Read(client, _key, options: null, cancellationToken);
+        _firstFailure.TrySetResult(null);
         Apply(current.KeyValues.SingleOrDefault());
-        await foreach (var update in client.WatchAsync(_key, new WatchOptions { StartRevision = current.Revision + 1 }, cancellationToken))
+        await foreach (var update in epoch.Watch(client, _key, current.Revision, excludesDeletions: false, cancellationToken))
         {
             foreach (var change in update.Events)
             {
@@ -121,15 +118,12 @@ internal sealed partial class RecoveryWatch(
         if (notice.Version > known + 1)
         {
             LogMissed(logger);
-            foreach (var (_, activation) in Activations.Where(static one => one.Value is not ISystemTarget))
-            {
-                activation.Deactivate(Reason);
-            }
-
+            resets.DeactivateAll();
             return;
         }
 
-        var find = (Func<GrainId, IGrainContext?>)Delegate.CreateDelegate(typeof(Func<GrainId, IGrainContext?>), Activations, "FindTarget");
+        var find = (Func<GrainId, IGrainContext?>)Delegate.CreateDelegate(
+            typeof(Func<GrainId, IGrainContext?>), resets.Activations, "FindTarget");
         foreach (var id in RecoveryNotice.GrainIdsIn(notice.Value.ToString()))
         {
             if (GrainId.TryParse(id, out var grain) && find(grain) is { } activation and not ISystemTarget)

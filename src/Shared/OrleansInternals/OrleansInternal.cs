@@ -30,7 +30,7 @@ internal sealed partial class OrleansInternal
 
     private string Absence =>
         $"Granary cannot find {Name} in Orleans {OrleansVersions.Loaded}, and needs it to {Purpose}. Without it, {Without}. " +
-        $"This version of Granary supports Orleans {OrleansVersions.Supported}.x: reference that version of all Orleans packages, " +
+        $"This version of Granary is tested with Orleans {OrleansVersions.Supported}.x: reference that version of all Orleans packages, " +
         $"or a version of Granary that supports Orleans {OrleansVersions.Loaded}.";
 
     /// <summary>Runs the probe while a silo is composed, and returns its result. A warning follows when the silo starts.</summary>

@@ -28,7 +28,8 @@ internal static class OrleansInternals
     public const string MigratedStatePrefix = "state.";
     public const string MigratedStateFlag = "grain-state-migrated";
     public const string DeliveryTokenClass = "Orleans.Streams.DeliveryToken";
-    public const string RemoveSubscriberMethod = "RemoveSubscriber_Impl";
+    public const string DeliveryTokenFactory = "CreateDeliveyToken";
+    public const string HandshakeTokenType = "Orleans.Streams.StreamHandshakeToken, Orleans.Streaming";
     public const string GrainDirectoryClass = "Orleans.Runtime.GrainDirectory.LocalGrainDirectory";
     public const string MembershipAgentName = "MembershipAgent";
     public const string HealthMonitorName = "ClusterHealthMonitor";
@@ -91,8 +92,9 @@ internal static class OrleansInternals
     public static readonly OrleansInternal Activations = new()
     {
         Name = "ActivationDirectory.FindTarget",
-        Purpose = "deactivate the grains whose state a recovery has replaced",
-        Without = "such a grain serves the replaced state until its next write",
+        Purpose = "deactivate the grains whose state a recovery or a restore has replaced",
+        Without = "such a grain would serve the replaced state",
+        IsRequired = true,
         Probe = static () => OrleansTypes.Has(ActivationsType, "Orleans.Runtime.IGrainContext FindTarget(Orleans.Runtime.GrainId)"),
     };
 
@@ -138,34 +140,24 @@ internal static class OrleansInternals
                 "System.Func`2[System.Exception,System.Threading.Tasks.Task] onErrorAsync")),
     };
 
-    // Queue streams. The folder Queues/Agent says how they use these.
+    // Queue streams and the unit of work.
 
-    public static readonly OrleansInternal AgentCalls = new()
+    public static readonly OrleansInternal SubscriberCalls = new()
     {
-        Name = "the pulling agent's calls to a subscriber",
-        Purpose = "see the outcome of each delivery of a queue stream",
+        Name = "the calls to a stream's subscriber",
+        Purpose = "deliver the items of a queue stream",
         Without = "no item could leave its queue",
         IsRequired = true,
         Probe = static () => OrleansTypes.Has($"{DeliveryTokenClass}, Orleans.Streaming")
-            && OrleansTypes.Has("Orleans.Streams.StreamHandshakeToken, Orleans.Streaming", "Orleans.Streams.StreamSequenceToken Token")
             && OrleansTypes.Has(
-                "Orleans.Streams.PersistentStreamPullingAgent, Orleans.Streaming",
-                $"Void {RemoveSubscriberMethod}(Orleans.Runtime.GuidId, Orleans.Runtime.QualifiedStreamId)")
+                HandshakeTokenType,
+                "Orleans.Streams.StreamSequenceToken Token",
+                $"Orleans.Streams.StreamHandshakeToken {DeliveryTokenFactory}(Orleans.Streams.StreamSequenceToken)")
             && OrleansTypes.Has(
                 $"{SubscriberInterface}, Orleans.Streaming",
-                $"{HandshakeTask} GetSequenceToken(Orleans.Runtime.GuidId, System.Threading.CancellationToken)",
+                "System.Threading.Tasks.Task ErrorInStream(Orleans.Runtime.GuidId, System.Exception, System.Threading.CancellationToken)",
                 $"{HandshakeTask} DeliverBatch(Orleans.Runtime.GuidId, Orleans.Runtime.QualifiedStreamId, " +
                 "Orleans.Streams.IBatchContainer, Orleans.Streams.StreamHandshakeToken, System.Threading.CancellationToken)"),
-    };
-
-    // No probe can check an order of calls.
-    public static readonly OrleansInternal AgentBehavior = new()
-    {
-        Name = "the tested pulling agent of queue streams",
-        Purpose = "know when the agent has found all subscribers of a stream",
-        Without = "an item could be deleted before one of its subscribers has it",
-        IsRequired = true,
-        Probe = static () => OrleansVersions.Loaded == OrleansVersions.Supported,
     };
 
     public static readonly OrleansInternal CallFilters = new()
@@ -185,18 +177,24 @@ internal static class OrleansInternals
         Without = "the changes of a failed call could be stored, or a change without its items",
         IsRequired = true,
         Probe = static () => OrleansTypes.Has("Orleans.Runtime.MigrationContext, Orleans.Core", "Void Dispose()")
-            && OrleansTypes.Has("Orleans.Grain`1+LifecycleObserver, Orleans.Core.Abstractions", "System.String StorageMigratedKey")
-            && OrleansTypes.Has("Orleans.Core.StateStorageBridgeShared`1, Orleans.Runtime", "System.String MigrationContextKey"),
+            && OrleansTypes.TextOf("Orleans.Grain`1+LifecycleObserver, Orleans.Core.Abstractions", "StorageMigratedKey")
+                == MigratedStateFlag
+            && OrleansTypes.TextOf("Orleans.Core.StateStorageBridgeShared`1, Orleans.Runtime", "MigrationContextKey")
+                == MigratedStatePrefix,
     };
 
     public static readonly OrleansInternal PubSub = new()
     {
-        Name = "the registry of a stream's producers",
-        Purpose = "remove the queue streams that are no longer in use",
-        Without = "each of them keeps a key in the PubSubStore",
+        Name = "the record of a stream's subscriptions",
+        Purpose = "find the subscribers of a queue stream",
+        Without = "an item could be deleted before its subscribers have it",
+        IsRequired = true,
         Probe = static () =>
             OrleansTypes.Has(PubSubRuntimeType, "Orleans.Streams.IStreamPubSub PubSub(Orleans.Streams.StreamPubSubType)")
-            && OrleansTypes.Has(PubSubStateType, "System.Collections.Generic.HashSet`1[Orleans.Streams.PubSubPublisherState] Producers")
+            && OrleansTypes.Has(
+                PubSubStateType,
+                "System.Collections.Generic.HashSet`1[Orleans.Streams.PubSubSubscriptionState] Consumers",
+                "System.Collections.Generic.HashSet`1[Orleans.Streams.PubSubPublisherState] Producers")
             && OrleansTypes.Has(
                 "Orleans.Streams.PubSubPublisherState, Orleans.Streaming",
                 "Orleans.Runtime.QualifiedStreamId Stream",

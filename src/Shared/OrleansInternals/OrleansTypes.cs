@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 
 #if LINKED_SOURCE
 namespace Granary.Orleans.Internals;
@@ -22,5 +23,20 @@ internal static class OrleansTypes
     {
         var members = Type.GetType(type)?.GetMembers(Declared);
         return members is not null && signatures.All(signature => members.Any(member => member.ToString() == signature));
+    }
+
+    /// <summary>Returns the value of a generic class's constant, or that of its property in an object whose fields are empty.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2055", Justification = Justification)]
+    [UnconditionalSuppressMessage("Trimming", "IL2072", Justification = Justification)]
+    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = Justification)]
+    public static string? TextOf(string type, string member)
+    {
+        var closed = Type.GetType(type)?.MakeGenericType(typeof(object));
+        return closed?.GetMember(member, Declared) switch
+        {
+            [FieldInfo { IsLiteral: true } constant] => constant.GetRawConstantValue() as string,
+            [PropertyInfo property] => property.GetValue(RuntimeHelpers.GetUninitializedObject(closed)) as string,
+            _ => null,
+        };
     }
 }

@@ -17,7 +17,7 @@ public sealed class AbsentSubscriberTests(BothServers servers)
         await using var cluster = await StartWebSilo();
         await cluster.Reader("explicit").Subscribe(cluster.Stream<int>("known").StreamId);
 
-        // The agent has looked this stream up before the class's first start.
+        // The reader has looked this stream up before the class's first start.
         await cluster.Stream<int>("known").OnNextAsync(0);
         await cluster.AwaitEntries(0);
         var worker = await AddWorker(cluster);
@@ -131,17 +131,15 @@ public sealed class AbsentSubscriberTests(BothServers servers)
     }
 
     [Fact]
-    public async Task An_agent_keeps_a_bounded_number_of_idle_streams_and_finds_a_dropped_one_again()
+    public async Task A_stream_that_was_dropped_among_many_idle_ones_finds_its_subscribers_again()
     {
-        await using var cluster = await QueueCluster.Start(servers, static queues => queues.MaxIdleStreams = 20, static silo =>
-            silo.Services.Configure<StreamPullingAgentOptions>(
-                GranaryQueueStreams.ProviderName, static agent => agent.StreamInactivityPeriod = TimeSpan.FromHours(1)));
+        await using var cluster = await QueueCluster.Start(servers, static queues => queues.MaxIdleStreams = 20);
         await cluster.Reader("explicit").Subscribe(cluster.Stream<int>("0").StreamId);
 
         await Parallel.ForAsync(0, 400, Cancellation, async (key, _) => await cluster.Stream<int>($"{key}").OnNextAsync(1));
 
         await cluster.AwaitEntries(0);
-        await Eventually.Holds("it drops streams", async () => await cluster.CountKeys(cluster.PubSubPrefix) <= 21, Generous, Cancellation);
+        Assert.Equal(1, await cluster.CountKeys(cluster.PubSubPrefix));
         await cluster.Stream<int>("0").OnNextAsync(2);
         await Task.WhenAll(cluster.AwaitItem("0", 2), cluster.AwaitItem("explicit", 2));
         Assert.All(Enumerable.Range(1, 399), key => Assert.Equal([1], cluster.ReceivedBy($"{key}")));

@@ -7,13 +7,13 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests.Queues;
 
-/// <summary>The queues run only on the minor version of Orleans with which they were tested.</summary>
+/// <summary>A start checks the internals of Orleans that it needs, and not its version.</summary>
 public sealed class OrleansVersionTests : IDisposable
 {
     private readonly DirectoryInfo _copy = Directory.CreateTempSubdirectory("granary-orleans-version-");
 
     [Fact]
-    public async Task A_silo_with_queues_is_refused_on_another_minor_version()
+    public async Task A_silo_with_queues_accepts_another_minor_version()
     {
         var supported = Version.Parse(OrleansVersions.Supported);
         var other = $"{supported.Major}.{supported.Minor ^ 1}";
@@ -21,9 +21,7 @@ public sealed class OrleansVersionTests : IDisposable
         using var silo = Tool.Start(CopyProgramWithOrleans(other), ["queues"]);
         var run = await Tool.End(silo, TestContext.Current.CancellationToken);
 
-        Assert.True(run.ExitCode == 1, run.All);
-        Assert.Contains($"pulling agent of queue streams in Orleans {other},", run.Error, StringComparison.Ordinal);
-        Assert.Contains($"supports Orleans {supported}.x: reference that version", run.Error, StringComparison.Ordinal);
+        Assert.True(run.ExitCode == 0, run.All);
     }
 
     public void Dispose() => _copy.Delete(recursive: true);

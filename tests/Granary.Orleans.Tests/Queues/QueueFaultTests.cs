@@ -7,7 +7,7 @@ using Orleans.Streams;
 
 namespace Granary.Orleans.Tests.Queues;
 
-/// <summary>An acknowledged item survives each way in which Orleans' pulling agent, a silo or the store can fail.</summary>
+/// <summary>An acknowledged item survives each way in which a silo or the store can fail.</summary>
 public sealed class QueueFaultTests(BothServers servers)
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -62,7 +62,7 @@ public sealed class OrleansInternalsTests
         var failure = Assert.Throws<InvalidOperationException>(() => Missing(isRequired: true).Check(new ServiceCollection()));
 
         Assert.Matches(@"^\d+\.\d+$", OrleansVersions.Loaded);
-        Assert.Contains($"supports Orleans {OrleansVersions.Loaded}.x: reference", failure.Message, StringComparison.Ordinal);
+        Assert.Contains($"tested with Orleans {OrleansVersions.Loaded}.x: reference", failure.Message, StringComparison.Ordinal);
     }
 
     private static OrleansInternal Missing(bool isRequired) =>

@@ -49,7 +49,7 @@ internal sealed class SubscriberClasses
                 $"such items: {Removal.LineFor(SubscriberRecord.NameOf(pattern))}";
     }
 
-    /// <summary>Returns why Orleans cannot derive a subscriber's ID from a stream's key, or null. Its agent would retry forever.</summary>
+    /// <summary>Returns why Orleans cannot derive a subscriber's ID from a stream's key, or null.</summary>
     public string? ObstacleOf(StreamId stream)
     {
         var space = stream.GetNamespace();

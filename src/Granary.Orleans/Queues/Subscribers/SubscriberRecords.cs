@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Granary.Client;
+using Granary.Orleans.Storage;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Metadata;
@@ -13,7 +14,7 @@ namespace Granary.Orleans.Queues.Subscribers;
 /// each entry, so it knows every class that was stored before that entry.
 /// </remarks>
 internal sealed class SubscriberRecords(
-    IGranaryClient client, IOptions<ClusterOptions> cluster, IClusterManifestProvider manifests, IServiceProvider host)
+    IGranaryClient client, IOptions<ClusterOptions> cluster, IClusterManifestProvider manifests, StoreResets resets, IServiceProvider host)
 {
     private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/subscribers/";
     private readonly Lock _gate = new();
@@ -22,6 +23,9 @@ internal sealed class SubscriberRecords(
     private Task _reading = Task.CompletedTask;
     private Task? _nextRead;
     private long _revision;
+
+    // That of the last read.
+    private volatile StoreEpoch? _epoch;
 
     // These two change with any record.
     private long _count;
@@ -42,18 +46,7 @@ internal sealed class SubscriberRecords(
     public async Task Register(CancellationToken cancellationToken)
     {
         await Refresh().WaitAsync(cancellationToken);
-        var removals = Removal.NamesIn(host);
-        foreach (var (type, properties) in manifests.LocalGrainManifest.Grains)
-        {
-            var stored = _stored.GetValueOrDefault(type);
-            var own = SubscriberRecord.Of(type, properties);
-            var former = (stored?.Former ?? []).Union(stored?.Patterns ?? []).Except(own.Patterns);
-            own = own with { Former = [.. former.Where(pattern => !removals.Contains(SubscriberRecord.NameOf(pattern)))] };
-            if (!own.Patterns.SequenceEqual(stored?.Patterns ?? []) || !own.Former.SequenceEqual(stored?.Former ?? []))
-            {
-                await client.PutAsync(KeyOf(type), JsonSerializer.SerializeToUtf8Bytes(own), cancellationToken: cancellationToken);
-            }
-        }
+        await StoreOwn(cancellationToken);
     }
 
     public async Task Delete(GrainType type, CancellationToken cancellationToken)
@@ -63,7 +56,8 @@ internal sealed class SubscriberRecords(
     }
 
     /// <summary>Completes when <see cref="Classes"/> has all records up to a revision.</summary>
-    public Task ReadThrough(long revision) => revision <= Volatile.Read(ref _revision) ? Task.CompletedTask : Refresh();
+    public Task ReadThrough(long revision) =>
+        _epoch?.HasEnded == false && revision <= Volatile.Read(ref _revision) ? Task.CompletedTask : Refresh();
 
     /// <summary>Completes after a read that has begun after this call. Concurrent callers share it.</summary>
     public Task Refresh()
@@ -95,6 +89,22 @@ internal sealed class SubscriberRecords(
 
     private GrainType TypeOf(KeyValue stored) => GrainType.Create(Uri.UnescapeDataString(stored.Key.ToString()[_prefix.Length..]));
 
+    private async Task StoreOwn(CancellationToken cancellationToken)
+    {
+        var removals = Removal.NamesIn(host);
+        foreach (var (type, properties) in manifests.LocalGrainManifest.Grains)
+        {
+            var stored = _stored.GetValueOrDefault(type);
+            var own = SubscriberRecord.Of(type, properties);
+            var former = (stored?.Former ?? []).Union(stored?.Patterns ?? []).Except(own.Patterns);
+            own = own with { Former = [.. former.Where(pattern => !removals.Contains(SubscriberRecord.NameOf(pattern)))] };
+            if (!own.Patterns.SequenceEqual(stored?.Patterns ?? []) || !own.Former.SequenceEqual(stored?.Former ?? []))
+            {
+                await client.PutAsync(KeyOf(type), JsonSerializer.SerializeToUtf8Bytes(own), cancellationToken: cancellationToken);
+            }
+        }
+    }
+
     private async Task ReadAfter(Task previous)
     {
         await previous.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
@@ -104,9 +114,11 @@ internal sealed class SubscriberRecords(
             _nextRead = null;
         }
 
+        var epoch = resets.Epoch;
+        var isReset = _epoch is not null && _epoch != epoch;
         var changes = new RangeOptions { KeysOnly = true, MinModRevision = _lastModRevision + 1 };
-        var read = await client.RangeAsync(KeyRange.Prefix(_prefix), changes);
-        if (read.Count != _count || read.KeyValues.Count > 0)
+        var read = await epoch.Read(client, KeyRange.Prefix(_prefix), changes, CancellationToken.None);
+        if (isReset || read.Count != _count || read.KeyValues.Count > 0)
         {
             read = await client.RangeAsync(KeyRange.Prefix(_prefix));
             _stored = read.KeyValues.DistinctBy(TypeOf).ToDictionary(TypeOf, Parse);
@@ -114,7 +126,14 @@ internal sealed class SubscriberRecords(
             _lastModRevision = read.KeyValues.Select(static one => one.ModRevision).DefaultIfEmpty().Max();
         }
 
+        // The restored store may be older than this silo's classes.
+        if (isReset)
+        {
+            await StoreOwn(CancellationToken.None);
+        }
+
         Volatile.Write(ref _revision, read.Revision);
+        _epoch = epoch;
     }
 }
 

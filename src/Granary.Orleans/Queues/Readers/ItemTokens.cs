@@ -1,7 +1,7 @@
 using Orleans.Providers.Streams.Common;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Queues.Agent;
+namespace Granary.Orleans.Queues.Readers;
 
 /// <summary>The tokens that a subscriber gets with its items, and may save.</summary>
 /// <remarks>

@@ -5,15 +5,12 @@ using Orleans.Runtime;
 using Orleans.Serialization;
 using Orleans.Streams;
 
-namespace Granary.Orleans.Queues.Agent;
+namespace Granary.Orleans.Queues.Readers;
 
 /// <summary>A message on its way to one subscriber. It records how far its items have been read.</summary>
 [GenerateSerializer, Immutable, Alias("Granary.QueueMessage"), SerializationCallbacks(typeof(OnDeserializedCallbacks))]
 internal sealed class QueueMessage : IBatchContainer, IOnDeserialized
 {
-    [NonSerialized]
-    private readonly Delivery? _delivery;
-
     [NonSerialized]
     private Serializer _serializer;
 
@@ -21,13 +18,12 @@ internal sealed class QueueMessage : IBatchContainer, IOnDeserialized
     [NonSerialized]
     private int? _reading;
 
-    public QueueMessage(StreamId stream, StreamSequenceToken token, StoredMessage stored, Serializer serializer, Delivery? delivery = null)
+    public QueueMessage(StreamId stream, StreamSequenceToken token, StoredMessage stored, Serializer serializer)
     {
         StreamId = stream;
         SequenceToken = token;
         Stored = stored;
         _serializer = serializer;
-        _delivery = delivery;
     }
 
     [Id(0)]
@@ -38,9 +34,6 @@ internal sealed class QueueMessage : IBatchContainer, IOnDeserialized
 
     [Id(2)]
     public StoredMessage Stored { get; }
-
-    /// <summary>Only the message that a cursor gives to the agent has one.</summary>
-    public Delivery? Delivery => _delivery;
 
     public bool WasRead => _reading is not null;
 
@@ -74,7 +67,6 @@ internal sealed class QueueMessage : IBatchContainer, IOnDeserialized
         _reading = Stored.Count;
     }
 
-    // The agent calls this before the call filters, which must see the failure to make a dead letter.
     public bool ImportRequestContext()
     {
         if (Stored.Context is not { } context)
@@ -87,10 +79,9 @@ internal sealed class QueueMessage : IBatchContainer, IOnDeserialized
             RequestContextExtensions.Import(_serializer.Deserialize<Dictionary<string, object>>(context));
             return true;
         }
-        catch (Exception exception) when (_delivery is not null && exception is not OutOfMemoryException)
+        catch (Exception exception) when (exception is not OutOfMemoryException)
         {
-            _delivery.ContextFailure = exception;
-            return false;
+            throw new OrleansException($"The queue's silo cannot read the RequestContext of the item: {exception.Message}", exception);
         }
     }
 

@@ -5,28 +5,18 @@ using Orleans.Configuration;
 using Orleans.Runtime;
 using Orleans.Streams;
 
-namespace Granary.Orleans.Queues.Agent;
+namespace Granary.Orleans.Queues.Readers;
 
-/// <summary>Connects Orleans' persistent streams to the writers and readers of a provider's queues.</summary>
-/// <remarks>
-/// <para>An Orleans client has no silo, and reads no queue.</para>
-/// <para>
-/// This folder has all that the queues assume about Orleans' pulling agent and its subscribers. <c>AgentAssumptionTests</c> checks each
-/// assumption against the real agent.
-/// </para>
-/// </remarks>
-internal sealed class QueueAdapter(QueueServices services, IServiceProvider host) : IQueueAdapterFactory, IQueueAdapter, IQueueAdapterCache
+/// <summary>Connects Orleans' persistent streams to the writers of a provider's queues.</summary>
+/// <remarks>Orleans runs no pulling agent for an adapter that only writes, and still provides handles and subscriptions.</remarks>
+internal sealed class QueueAdapter(QueueServices services, IServiceProvider host) : IQueueAdapterFactory, IQueueAdapter
 {
-    private readonly Lazy<AbsentSubscribers> _absent = new(() => new AbsentSubscribers(services, host));
-
     public string Name => services.Name;
 
     /// <summary>Only then does Orleans accept a subscriber's token. The queues skip the items up to it, and never rewind.</summary>
     public bool IsRewindable => true;
 
-    public StreamProviderDirection Direction => StreamProviderDirection.ReadWrite;
-
-    private IGrainContext CallingAgent => host.GetRequiredService<IGrainContextAccessor>().GrainContext;
+    public StreamProviderDirection Direction => StreamProviderDirection.WriteOnly;
 
     public Task<IQueueAdapter> CreateAdapter() => CreateAdapter(CancellationToken.None);
 
@@ -46,12 +36,11 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
         }
     }
 
-    public IQueueAdapterCache GetQueueAdapterCache() => this;
+    public IQueueAdapterCache GetQueueAdapterCache() => throw NoAgent();
 
     public IStreamQueueMapper GetStreamQueueMapper() => services.Layout.Read;
 
-    public Task<IStreamFailureHandler> GetDeliveryFailureHandler(QueueId queueId) =>
-        Task.FromResult<IStreamFailureHandler>(new NoOpStreamDeliveryFailureHandler(faultOnError: false));
+    public Task<IStreamFailureHandler> GetDeliveryFailureHandler(QueueId queueId) => throw NoAgent();
 
     public Task QueueMessageBatchAsync<T>(
         StreamId streamId, IEnumerable<T> events, StreamSequenceToken? token, Dictionary<string, object>? requestContext)
@@ -65,15 +54,9 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
         return message.Count == 0 ? Task.CompletedTask : services.WriterOf(streamId).Add(streamId, message);
     }
 
-    // Each time that an agent takes a queue, it asks for the cache first, and then for the receiver, both in its own turn.
-    public IQueueCache CreateQueueCache(QueueId queueId)
-    {
-        var receiver = new QueueReceiver(services, (int)queueId.GetNumericId(), _absent.Value, CallingAgent, host);
-        CallingAgent.SetComponent(receiver);
-        return receiver.Cache;
-    }
+    public IQueueAdapterReceiver CreateReceiver(QueueId queueId) => throw NoAgent();
 
-    public IQueueAdapterReceiver CreateReceiver(QueueId queueId) => CallingAgent.GetComponent<QueueReceiver>()!;
+    private static NotSupportedException NoAgent() => new("Granary reads its queues without Orleans' pulling agent.");
 
     private async Task<bool> IsOnlySilo(CancellationToken cancellationToken)
     {

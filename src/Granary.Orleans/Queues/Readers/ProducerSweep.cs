@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Orleans.Queues.Subscribers;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -6,14 +7,11 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
 
-namespace Granary.Orleans.Queues.Agent;
+namespace Granary.Orleans.Queues.Readers;
 
-/// <summary>Removes the agents of dead silos from the <c>PubSubStore</c>, if that is in this store.</summary>
-/// <remarks>
-/// Orleans removes them only from a stream that is used again, so a killed silo would leave a key for each of its other streams. The silo
-/// that reads the first queue runs the sweep.
-/// </remarks>
-internal sealed partial class ProducerSweep(QueueServices services, ProducerRegistry registry, IServiceProvider host)
+/// <summary>Removes the pulling agents of earlier releases from the <c>PubSubStore</c>, if that is in this store.</summary>
+/// <remarks>A killed silo has left a key for each of its streams. The silo that reads the first queue runs the sweep.</remarks>
+internal sealed partial class ProducerSweep(QueueServices services, SubscriptionLookup subscriptions, IServiceProvider host)
 {
     private const string StateSuffix = "/state";
 
@@ -23,18 +21,18 @@ internal sealed partial class ProducerSweep(QueueServices services, ProducerRegi
 
     private readonly IClusterMembershipService _membership = host.GetRequiredService<IClusterMembershipService>();
 
-    /// <summary>Sweeps once, and again after each change of the membership.</summary>
+    /// <summary>Sweeps after each change of the membership, until it finds no agent that is alive.</summary>
     public async Task Run(CancellationToken cancellationToken)
     {
         var interval = host.GetRequiredService<IOptionsMonitor<StreamPullingAgentOptions>>().Get(services.Name).StreamInactivityPeriod;
         MembershipVersion? swept = null;
-        while (true)
+        for (var hasAgents = true; hasAgents;)
         {
-            await Task.Delay(TimeSpan.FromTicks(Math.Min(interval.Ticks, TimeSpan.TicksPerHour)), cancellationToken);
+            await Task.Delay(TimeSpan.FromTicks(Math.Min(interval.Ticks, TimeSpan.TicksPerMinute)), cancellationToken);
             var version = _membership.CurrentSnapshot.Version;
             try
             {
-                await (version == swept ? Task.CompletedTask : Sweep(cancellationToken));
+                hasAgents = version == swept || await Sweep(cancellationToken);
                 swept = version;
             }
             catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
@@ -47,10 +45,13 @@ internal sealed partial class ProducerSweep(QueueServices services, ProducerRegi
     [LoggerMessage(12, LogLevel.Warning, "Cannot remove the dead silos of '{Provider}' from the PubSubStore; retrying: {Reason}")]
     private static partial void LogFailed(ILogger logger, string provider, string reason);
 
-    private async Task Sweep(CancellationToken cancellationToken)
+    // Returns whether an agent has stayed.
+    private async Task<bool> Sweep(CancellationToken cancellationToken)
     {
+        var registry = subscriptions.PubSub;
+        var hasAgents = false;
         var serviceId = host.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
-        var prefix = $"{GranaryGrainStorage.PrefixOf(serviceId)}{Uri.EscapeDataString(registry.StorageName)}/{ProducerRegistry.StateName}/";
+        var prefix = $"{GranaryGrainStorage.PrefixOf(serviceId)}{Uri.EscapeDataString(registry.StorageName)}/{PubSubRecords.StateName}/";
         var rest = KeyRange.Prefix(prefix + registry.GrainIdPrefix);
         while (await services.Client.RangeAsync(rest, Page, cancellationToken) is { KeyValues: [.., var last] states })
         {
@@ -63,12 +64,15 @@ internal sealed partial class ProducerSweep(QueueServices services, ProducerRegi
                 // A silo is in the table before it registers, so one that is unknown after this has been removed from there.
                 await _membership.Refresh(cancellationToken: cancellationToken);
                 var gone = producers.Where(one => IsGone(one.Producer));
-                await Task.WhenAll(gone.Select(one => registry.Remove(one.Stream, one.Producer, cancellationToken)));
+                await Task.WhenAll(gone.Select(one => registry.RemoveProducer(one.Stream, one.Producer, cancellationToken)));
             }
 
+            hasAgents |= producers.Exists(one => !IsGone(one.Producer));
             rest = KeyRange.Between(last.Key.Successor(), rest.End);
             await Task.Delay(PageInterval, cancellationToken);
         }
+
+        return hasAgents;
     }
 
     private bool IsGone(GrainId producer) => SystemTargetGrainId.TryParse(producer, out var agent)

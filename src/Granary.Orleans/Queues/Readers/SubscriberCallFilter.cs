@@ -6,7 +6,7 @@ using Orleans.Runtime;
 using Orleans.Storage;
 using Orleans.Streams;
 
-namespace Granary.Orleans.Queues.Agent;
+namespace Granary.Orleans.Queues.Readers;
 
 /// <summary>Runs around a subscriber's handler, in its silo or client. It traces the handler, and reports what Orleans would not.</summary>
 internal sealed class SubscriberCallFilter : IIncomingGrainCallFilter
@@ -42,8 +42,8 @@ internal sealed class SubscriberCallFilter : IIncomingGrainCallFilter
                 _partial.GetOrCreateValue(call.TargetContext)[subscription] = new(message.SequenceToken, message.HandledItems);
             }
 
-            // Orleans deactivates a grain whose call ends with an InconsistentStateException. The agent would take the subscriber
-            // itself for the client that is not available, and drop the subscription.
+            // Orleans deactivates a grain whose call ends with an InconsistentStateException. The queue's silo could take the
+            // subscriber itself for the client that is not available, and drop the subscription.
             if ((hasAdvanced && exception is not InconsistentStateException) || exception is ClientNotAvailableException)
             {
                 throw SubscriberFailure.Wrap(exception, message.HandledItems);

@@ -1,36 +1,33 @@
 using System.Diagnostics;
 
-namespace Granary.Orleans.Queues.Agent;
+namespace Granary.Orleans.Queues.Readers;
 
-/// <summary>The attempts to give one message to one subscriber. It runs in the pulling agent's turns.</summary>
-internal sealed class Delivery(BacklogCursor cursor, QueuedMessage message)
+/// <summary>The attempts to give one message to one subscriber.</summary>
+internal sealed class Delivery(SubscriptionLoop loop, QueuedMessage message)
 {
     private long? _absentSince;
     private long? _lastCountedFailure;
 
-    public BacklogCursor Cursor => cursor;
+    public SubscriptionLoop Loop => loop;
 
-    public long Position { get; } = cursor.Position;
+    public long Position { get; } = loop.Position;
 
     /// <summary>The message, with the number of items that this subscriber has handled.</summary>
     public QueuedMessage Message { get; private set; } = message;
 
-    /// <summary>Whether the subscriber has taken the message or needs not take it, or its dead letter is stored.</summary>
-    public bool IsDone { get; set; }
-
-    /// <summary>Whether it is done because the subscriber has taken the message.</summary>
-    public bool IsHandled { get; set; }
-
-    /// <summary>Why the agent could not read the message's request context.</summary>
-    public Exception? ContextFailure { get; set; }
-
-    /// <summary>The handshake token with which the subscriber has last responded.</summary>
-    public object? Handshake { get; set; }
-
     public int Handshakes { get; set; }
 
-    /// <summary>Whether the agent has notified the subscriber of a failure.</summary>
-    public bool IsFailureReported { get; set; }
+    /// <summary>How many attempts have failed.</summary>
+    public int Attempts { get; private set; }
+
+    /// <summary>The last exception, for operators.</summary>
+    public string? Error { get; set; }
+
+    /// <summary>The timestamp of the first failure.</summary>
+    public long FirstFailedAt { get; private set; }
+
+    /// <summary>The timestamp of the first failure, or of the last one of which the subscriber was notified.</summary>
+    public long NotifiedAt { get; set; }
 
     /// <summary>The time that counts toward <see cref="GranaryQueueOptions.RetryTime"/>.</summary>
     public TimeSpan FailingTime { get; private set; }
@@ -42,11 +39,19 @@ internal sealed class Delivery(BacklogCursor cursor, QueuedMessage message)
             Message = Message with { Stored = Message.Stored with { HandledItems = handledItems } };
 
             // A handler's letter has one item, so each has a retry time of its own.
-            if (cursor.IsOfHandler)
+            if (loop.IsOfHandler)
             {
                 FailingTime = TimeSpan.Zero;
                 _lastCountedFailure = null;
             }
+        }
+    }
+
+    public void CountAttempt()
+    {
+        if (Attempts++ == 0)
+        {
+            FirstFailedAt = NotifiedAt = Stopwatch.GetTimestamp();
         }
     }
 

@@ -9,9 +9,9 @@ using Orleans.Streams.Filtering;
 
 namespace Granary.Orleans.Tests.Queues;
 
-/// <summary>One test for each thing that <c>Queues/Agent</c> assumes about Orleans' pulling agent and its subscribers.</summary>
+/// <summary>How a queue finds its subscribers and calls them, and what it assumes about their side in Orleans.</summary>
 /// <remarks>The assumptions about handshake tokens are in <see cref="SavedTokenTests"/>.</remarks>
-public sealed class AgentAssumptionTests(BothServers servers)
+public sealed class DeliveryTests(BothServers servers)
 {
     private const string Provider = GranaryQueueStreams.ProviderName;
 
@@ -21,55 +21,105 @@ public sealed class AgentAssumptionTests(BothServers servers)
     public async Task Items_wait_while_their_subscribers_cannot_be_looked_up()
     {
         await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
-        var lookups = 0;
-        await cluster.AddSilo(silo => silo.AddIncomingGrainCallFilter(
-            call => call.MethodName == "RegisterProducer" && ++lookups <= 3 ? throw new IOException("no storage") : call.Invoke()));
+        var storage = new ObservedStorage();
+        await cluster.AddSilo(storage.AddTo);
         var stream = cluster.Stream<int>("a", "explicit");
         await cluster.Reader("reader").Subscribe(stream.StreamId);
+        var lookups = 0;
+        storage.AfterRead = () => ++lookups <= 2 ? throw new IOException("no storage") : Task.CompletedTask;
 
         await stream.OnNextAsync(0);
 
         await cluster.AwaitEntries(0);
         Assert.Equal([0], cluster.ReceivedBy("reader"));
-        Assert.Equal(4, lookups);
+        Assert.Equal(1, cluster.Log.CountOf("its subscriptions cannot be read: no storage"));
     }
 
     [Fact]
-    public async Task A_subscriber_that_leaves_during_the_lookup_costs_another_no_item()
+    public async Task A_subscriber_that_joins_or_leaves_during_a_lookup_costs_no_one_an_item()
     {
         await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
-        var lookups = 0;
-        await cluster.AddSilo(silo => silo.AddOutgoingGrainCallFilter(async call =>
-        {
-            await call.Invoke();
-            if (call.MethodName == "RegisterProducer" && ++lookups == 1)
-            {
-                await Task.Run(() => cluster.Reader("leaving").Unsubscribe(cluster.Stream<int>("a", "explicit").StreamId));
-            }
-        }));
+        var storage = new ObservedStorage();
+        await cluster.AddSilo(storage.AddTo);
         var stream = cluster.Stream<int>("a", "explicit");
         await Task.WhenAll(cluster.Reader("leaving").Subscribe(stream.StreamId), cluster.Reader("staying").Subscribe(stream.StreamId));
+        storage.AfterRead = () =>
+        {
+            storage.AfterRead = static () => Task.CompletedTask;
+            return Task.Run(async () =>
+            {
+                await cluster.Reader("leaving").Unsubscribe(stream.StreamId);
+                await cluster.Reader("joining").Subscribe(stream.StreamId);
+                await stream.OnNextAsync(1);
+            });
+        };
+
+        await stream.OnNextAsync(0);
+
+        await Task.WhenAll(cluster.AwaitItem("staying", 1), cluster.AwaitItem("joining", 1));
+        await cluster.AwaitEntries(0);
+        Assert.Equal([0, 1], cluster.ReceivedBy("staying"));
+        Assert.Equal([1], cluster.ReceivedBy("joining"));
+        Assert.Empty(cluster.ReceivedBy("leaving"));
+    }
+
+    [Fact]
+    public async Task A_subscriber_that_joins_during_a_backlog_starts_at_its_end()
+    {
+        await using var cluster = await QueueCluster.Start(servers);
+        var stream = cluster.Stream<int>("a");
+        using var blocked = cluster.Block("a");
+        await stream.OnNextAsync(0);
+        await cluster.Await("the delivery has begun", () => cluster.Attempts == 1);
+
+        await cluster.Reader("late").Subscribe(stream.StreamId);
+        await stream.OnNextAsync(1);
+
+        await cluster.AwaitItem("late", 1);
+        blocked.Dispose();
+        await cluster.AwaitEntries(0);
+        Assert.Equal([1], cluster.ReceivedBy("late"));
+    }
+
+    [Fact]
+    public async Task A_failing_delivery_is_shown_from_its_first_failure_until_it_succeeds()
+    {
+        await using var cluster = await QueueCluster.Start(servers);
+        cluster.OnItem = static (_, item) => item == 0 ? throw new FormatException("no such account") : Task.CompletedTask;
+        var stream = cluster.Stream<int>("a");
+
+        await stream.OnNextAsync(0);
+        await stream.OnNextAsync(1);
+
+        await cluster.AwaitKeys($"orleans/{cluster.Id}/failures/", 1);
+        var failing = Assert.Single(await cluster.Letters.ListFailingAsync(Cancellation));
+        Assert.Equal((stream.StreamId, "implicitreader/a"), (failing.StreamId, $"{failing.Subscriber}"));
+        Assert.Equal("System.FormatException: no such account", failing.Error);
+        Assert.InRange(failing.Attempts, 1, cluster.Attempts);
+        Assert.Equal(1, cluster.Log.CountOf("implicitreader/a has failed at an item"));
+
+        cluster.OnItem = static (_, _) => Task.CompletedTask;
+        await cluster.AwaitKeys($"orleans/{cluster.Id}/failures/", 0);
+        await cluster.AwaitEntries(0);
+        Assert.Equal([0, 1], cluster.ReceivedBy("a"));
+    }
+
+    [Fact]
+    public async Task An_observer_is_notified_before_its_item_becomes_a_dead_letter()
+    {
+        await using var cluster = await QueueCluster.Start(servers, static queues => queues.RetryTime = TimeSpan.FromMilliseconds(100));
+        List<Exception> errors = [];
+        var stream = cluster.Stream<int>("a", "explicit");
+        await stream.SubscribeAsync(static (int _, StreamSequenceToken? _) => throw new FormatException(), error =>
+        {
+            errors.Add(error);
+            return Task.CompletedTask;
+        });
 
         await stream.OnNextAsync(0);
 
         await cluster.AwaitEntries(0);
-        Assert.Equal([0], cluster.ReceivedBy("staying"));
-    }
-
-    [Fact]
-    public async Task An_item_outlasts_the_agents_own_retries()
-    {
-        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
-        var attempts = 0;
-        cluster.OnItem = (_, item) => item == 0 && ++attempts <= 4 ? throw new FormatException() : Task.CompletedTask;
-        await cluster.AddSilo(static silo => silo.Services.Configure<StreamPullingAgentOptions>(
-            GranaryQueueStreams.ProviderName, static agent => agent.MaxEventDeliveryTime = TimeSpan.FromMilliseconds(200)));
-
-        await cluster.Stream<int>("a").OnNextAsync(0);
-        await cluster.Stream<int>("a").OnNextAsync(1);
-
-        await cluster.AwaitEntries(0);
-        Assert.Equal([0, 1], cluster.ReceivedBy("a").Distinct());
+        Assert.IsType<StreamEventDeliveryFailureException>(Assert.Single(errors));
     }
 
     [Fact]
@@ -103,7 +153,7 @@ public sealed class AgentAssumptionTests(BothServers servers)
         var busy = cluster.Reader("busy").Subscribe(stream.StreamId);
         await subscribed.Task.WaitAsync(Generous, Cancellation);
         await stream.OnNextAsync(0);
-        await cluster.Await("the agent has read the item", () => cluster.Gauge("granary.queue.backlog") > 0);
+        await cluster.Await("the item is read", () => cluster.Gauge("granary.queue.backlog") > 0);
 
         await cluster.Stream<int>("other").OnNextAsync(1);
 
@@ -125,16 +175,16 @@ public sealed class AgentAssumptionTests(BothServers servers)
     }
 
     [Fact]
-    public async Task An_item_whose_delivery_the_call_filter_has_not_seen_stays_in_its_queue()
+    public async Task A_stream_filter_gets_the_data_of_each_subscription()
     {
-        var swallowing = ServiceDescriptor.Singleton<IOutgoingGrainCallFilter>(new SwallowingFilter());
-        await using var cluster = await QueueCluster.Start(servers, silo: silo => silo.Services.Insert(0, swallowing));
+        await using var cluster = await QueueCluster.Start(servers, silo: static silo => silo.AddStreamFilter<EvenNumbers>(Provider));
+        var stream = cluster.Stream<int>("a", "explicit");
+        await stream.SubscribeAsync(new Reader(cluster), token: null, filterData: "odd");
 
-        await cluster.Stream<int>("a").OnNextAsync(0);
+        await Task.WhenAll(Enumerable.Range(1, 4).Select(item => stream.OnNextAsync(item)));
 
-        await cluster.Await("it is reported", () => cluster.Log.CountOf("Cannot see whether an item") > 0);
-        await cluster.Stop(cluster.Hosts[0]);
-        Assert.Equal(1, await cluster.CountEntries());
+        await cluster.AwaitEntries(0);
+        Assert.Equal([1, 3], cluster.ReceivedBy("filtered"));
     }
 
     [Fact]
@@ -241,7 +291,7 @@ public sealed class AgentAssumptionTests(BothServers servers)
     }
 
     [Fact]
-    public async Task A_subscriber_that_does_not_respond_does_not_keep_the_agent_from_stopping()
+    public async Task A_subscriber_that_does_not_respond_does_not_keep_the_reader_from_stopping()
     {
         await using var cluster = await QueueCluster.Start(servers, silo: NeverTimeOut);
         using var blocked = cluster.Block("blocked");
@@ -261,12 +311,12 @@ public sealed class AgentAssumptionTests(BothServers servers)
     [Fact]
     public async Task An_idle_stream_leaves_nothing_in_the_PubSubStore_and_can_be_used_again()
     {
-        await using var cluster = await QueueCluster.Start(servers, silo: DropIdleStreamsSoon);
+        await using var cluster = await QueueCluster.Start(servers);
         await Task.WhenAll(Enumerable.Range(0, 100).Select(order => cluster.Stream<int>($"{order}").OnNextAsync(0)));
         await cluster.Stream<int>("unread", "explicit").OnNextAsync(0);
         await cluster.AwaitEntries(0);
 
-        await cluster.AwaitKeys(cluster.PubSubPrefix, 0);
+        Assert.Equal(0, await cluster.CountKeys(cluster.PubSubPrefix));
 
         await cluster.Reader("late").Subscribe(cluster.Stream<int>("0").StreamId);
         await cluster.Stream<int>("0").OnNextAsync(1);
@@ -288,46 +338,83 @@ public sealed class AgentAssumptionTests(BothServers servers)
     }
 
     [Fact]
-    public async Task The_streams_of_a_silo_that_could_not_unregister_leave_only_their_subscriptions()
+    public async Task The_agents_of_an_earlier_release_are_removed_and_their_subscriptions_stay()
     {
-        await using var cluster = await QueueCluster.Start(servers, silo: static silo => silo.AddOutgoingGrainCallFilter(
-            static call => call.MethodName == "UnregisterProducer" ? throw new IOException("killed") : call.Invoke()));
+        await using var cluster = await QueueCluster.Start(servers);
         await cluster.Reader("reader").Subscribe(cluster.Stream<int>("0").StreamId);
-        await Task.WhenAll(Enumerable.Range(0, 150).Select(order => cluster.Stream<int>($"{order}").OnNextAsync(0)));
-        await cluster.Stream<int>("ä/%/state").OnNextAsync(0);
-        await cluster.AwaitEntries(0);
+        var runtime = Type.GetType(Internals.OrleansInternals.PubSubRuntimeType)!;
+        var pubSub = (IStreamPubSub)runtime.GetMethod("PubSub")!
+            .Invoke(cluster.Services.GetRequiredService(runtime), [StreamPubSubType.ExplicitGrainBasedOnly])!;
+        var silo = cluster.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+        var agent = SystemTargetGrainId.Create(SystemTargetGrainId.CreateGrainType("stream.agent"), silo).GrainId;
+        var streams = Enumerable.Range(0, 151).Select(order => cluster.Stream<int>(order < 150 ? $"{order}" : "ä/%/state"));
+        await Task.WhenAll(streams.Select(stream => pubSub.RegisterProducer(new(Provider, stream.StreamId), agent, Cancellation)));
         await cluster.Stop(cluster.Hosts[0]);
         Assert.Equal(151, await cluster.CountKeys(cluster.PubSubPrefix));
 
-        await cluster.AddSilo(DropIdleStreamsSoon);
+        await cluster.AddSilo(static silo => silo.Services.Configure<StreamPullingAgentOptions>(
+            Provider, static agent => agent.StreamInactivityPeriod = TimeSpan.FromMilliseconds(500)));
 
         await cluster.AwaitKeys(cluster.PubSubPrefix, 1);
         await cluster.Stream<int>("0").OnNextAsync(1);
         await cluster.AwaitItem("reader", 1);
     }
 
-    private static void DropIdleStreamsSoon(ISiloBuilder silo) => silo.Services.Configure<StreamPullingAgentOptions>(
-        Provider, static agent => agent.StreamInactivityPeriod = TimeSpan.FromMilliseconds(500));
+    [Fact]
+    public async Task A_grain_publishes_two_types_to_a_stream_of_objects()
+    {
+        await using var cluster = await QueueCluster.Start(servers);
+
+        await OneTxn.AccountCluster.In(cluster, "producer", grain =>
+        {
+            var stream = grain.GetStreamProvider(Provider).GetStream<object>(OneTxn.TillGrain.Namespace, "a");
+            grain.Outbox.Add(stream, "a name");
+            grain.Outbox.Add(stream, 7);
+            return grain.State.WriteStateAsync();
+        });
+
+        await cluster.AwaitItem("a", 7);
+        Assert.Empty(await cluster.ListLetters());
+    }
 
     private static void NeverTimeOut(ISiloBuilder silo) => silo.Configure<SiloMessagingOptions>(
         static messaging => messaging.ResponseTimeout = messaging.SystemResponseTimeout = TimeSpan.FromHours(1));
 
     private sealed class EvenNumbers : IStreamFilter
     {
-        public bool ShouldDeliver(StreamId streamId, object item, string? filterData) => (int)item % 2 == 0;
+        public bool ShouldDeliver(StreamId streamId, object item, string? filterData) => (int)item % 2 == (filterData == "odd" ? 1 : 0);
     }
 
-    private sealed class SwallowingFilter : IOutgoingGrainCallFilter
+    private sealed class Reader(QueueCluster cluster) : IAsyncObserver<int>
     {
-        public Task Invoke(IOutgoingGrainCallContext context)
-        {
-            if (context.MethodName != "DeliverBatch")
-            {
-                return context.Invoke();
-            }
+        public Task OnNextAsync(int item, StreamSequenceToken? token = null) => cluster.Receive("filtered", item);
 
-            context.Result = null;
-            return Task.CompletedTask;
+        public Task OnErrorAsync(Exception ex) => Task.CompletedTask;
+    }
+
+    /// <summary>A storage of the application for the provider's subscriptions.</summary>
+    private sealed class ObservedStorage : IGrainStorage
+    {
+        private IGrainStorage _inner = null!;
+
+        public Func<Task> AfterRead { get; set; } = static () => Task.CompletedTask;
+
+        public void AddTo(ISiloBuilder silo) => silo.Services.AddKeyedSingleton<IGrainStorage>(Provider, (services, _) =>
+        {
+            _inner = services.GetRequiredKeyedService<IGrainStorage>("PubSubStore");
+            return this;
+        });
+
+        public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+        {
+            await _inner.ReadStateAsync(stateName, grainId, grainState);
+            await AfterRead();
         }
+
+        public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+            _inner.WriteStateAsync(stateName, grainId, grainState);
+
+        public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+            _inner.ClearStateAsync(stateName, grainId, grainState);
     }
 }

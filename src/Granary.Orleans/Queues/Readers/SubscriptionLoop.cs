@@ -1,0 +1,128 @@
+using Granary.Client.Connections;
+using Granary.Orleans.Queues.Subscribers;
+using Orleans.Runtime;
+
+namespace Granary.Orleans.Queues.Readers;
+
+/// <summary>Delivers a stream's messages to one subscription, in order. It passes a message only when that is done.</summary>
+internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscribers stream, QueueReader reader)
+{
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(4));
+
+    private bool _isClosed;
+    private bool _isRunning;
+
+    public Guid Id => subscription.Id;
+
+    public GrainId Subscriber => subscription.Subscriber;
+
+    public Subscription Subscription => subscription;
+
+    public StreamSubscribers Stream => stream;
+
+    public StreamBacklog Backlog => stream.Backlog;
+
+    /// <summary>The first message that the subscriber has not taken.</summary>
+    public long Position => Backlog.PositionOf(Id);
+
+    /// <summary>The subscriber has had every message from this one up to <see cref="Position"/>.</summary>
+    public long HandledFrom { get; private set; } = stream.Backlog.PositionOf(subscription.Id);
+
+    public bool IsOpen => !_isClosed && !reader.IsClosed && !reader.Stopping.IsCancellationRequested;
+
+    public Task Running { get; private set; } = Task.CompletedTask;
+
+    /// <summary>The token that the subscriber's observer expects with its next message.</summary>
+    public object? Handshake { get; set; }
+
+    /// <summary>Whether the previous message became a dead letter because the subscriber has no handler.</summary>
+    public bool LacksHandler { get; set; }
+
+    /// <summary>Whether the subscriber is known to be an <see cref="IQueueHandler{TItem}"/>.</summary>
+    public bool IsOfHandler { get; set; }
+
+    /// <summary>How many items such a subscriber may take together. It falls after a failure.</summary>
+    public int MaxItems { get; set; } = HandlerSender.MaxItems;
+
+    /// <summary>The message in which its last batch has ended.</summary>
+    public (long Position, int HandledItems) PartlyHandled { get; set; }
+
+    public void Wake()
+    {
+        if (!_isRunning && Position < Backlog.End)
+        {
+            _isRunning = true;
+            Running = Run();
+        }
+    }
+
+    public void Close() => _isClosed = true;
+
+    /// <summary>Passes a message that the subscriber has not handled, and will not.</summary>
+    public void Pass(Delivery delivery)
+    {
+        Backlog.Advance(Id, delivery.Position + 1);
+        HandledFrom = delivery.Position + 1;
+    }
+
+    private async Task Run()
+    {
+        try
+        {
+            while (IsOpen && Backlog.MessageAt(Position) is { } message)
+            {
+                var delivery = new Delivery(this, message);
+                delivery.SkipItems(PartlyHandled.Position == Position ? PartlyHandled.HandledItems : 0);
+                await Deliver(delivery);
+                reader.Failures.Report.Remove(delivery);
+                stream.Settle();
+            }
+        }
+        catch (Exception) when (!IsOpen)
+        {
+            // The queue's next reader delivers the message.
+        }
+        finally
+        {
+            _isRunning = false;
+        }
+    }
+
+    private async Task Deliver(Delivery delivery)
+    {
+        var isForAnother = delivery.Message.Addressee is { } addressee && addressee != Id;
+        if (isForAnother || !reader.Sender.PassesFilter(delivery))
+        {
+            Pass(delivery);
+        }
+
+        var delay = Delays.First;
+        while (await IsPending(delivery))
+        {
+            if (await reader.Sender.TrySend(delivery) is not { } failure || !await IsPending(delivery))
+            {
+                continue;
+            }
+
+            if (await reader.Failures.Resolve(delivery, failure))
+            {
+                delay = Delays.First;
+                continue;
+            }
+
+            await Task.Delay(delay, reader.Stopping);
+            delay = Delays.Next(delay);
+        }
+    }
+
+    // Nothing notifies the loop that its subscriber has unsubscribed.
+    private async ValueTask<bool> IsPending(Delivery delivery)
+    {
+        if (!subscription.IsImplicit && IsOpen && Position == delivery.Position)
+        {
+            await stream.LookUp();
+        }
+
+        return IsOpen && Position == delivery.Position;
+    }
+}
