@@ -9,7 +9,7 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
     {
         var comparison = new ModelComparison(silo, history);
         var recorded = history.Classes.ToLookup(static one => one.GrainType);
-        foreach (var current in silo.NewClassesIn(history))
+        foreach (var current in silo.NewClasses)
         {
             foreach (var old in recorded[current.GrainType])
             {
@@ -18,7 +18,7 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
             }
         }
 
-        if (silo.IsNewProgramIn(history))
+        if (silo.IsNewProgram)
         {
             comparison.FindDroppedClasses(added: [.. silo.Classes.Where(one => !recorded.Contains(one.GrainType))]);
         }
@@ -52,7 +52,7 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
 
     private void CompareStates(ClassRecord old, ClassRecord current)
     {
-        var label = TypeKeys.LabelOf(current.Class);
+        var label = Removal.LabelOf(current.Class);
         foreach (var state in old.States.Where(static one => !one.IsElsewhere))
         {
             var texts = current.Find(state) is { } successor
@@ -92,7 +92,7 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
         }
 
         var comparison = new TypeComparison(silo.Removals, $"silo.{call}({successor.Version + 1}, json => ...);");
-        comparison.Compare(earlier, type.ReaderOf(earlier), $"The state '{state.Name}' of {TypeKeys.LabelOf(current.Class)}");
+        comparison.Compare(earlier, type.ReaderOf(earlier), $"The state '{state.Name}' of {Removal.LabelOf(current.Class)}");
         return comparison.Differences;
     }
 
@@ -122,7 +122,7 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
         foreach (var type in dropped.Except(silo.Program.GrainTypes))
         {
             var versions = history.Classes.FindAll(one => one.GrainType == type);
-            if (versions is [] || versions.Exists(one => silo.Removals.Contains(TypeKeys.LabelOf(one.Class))))
+            if (versions is [] || versions.Exists(one => silo.Removals.Contains(Removal.LabelOf(one.Class))))
             {
                 continue;
             }
@@ -138,8 +138,8 @@ internal sealed class ModelComparison(SiloModel silo, ModelHistory history)
     private void AddDropped(List<ClassRecord> versions, ClassRecord? successor)
     {
         var old = versions[0];
-        var label = TypeKeys.LabelOf(old.Class);
-        var renamed = successor is null ? "If it was renamed" : $"If {TypeKeys.LabelOf(successor.Class)} replaces it";
+        var label = Removal.LabelOf(old.Class);
+        var renamed = successor is null ? "If it was renamed" : $"If {Removal.LabelOf(successor.Class)} replaces it";
         var text = $"The grain class {label} is gone. {renamed}, add [GrainType(\"{old.GrainType}\")] to that class. " +
             $"If it is removed, or runs on other silos: {Removal.LineFor(label)}";
         _differences.Add(new Difference(text, old)

@@ -25,8 +25,8 @@ internal static class ModelFile
             throw new OrleansConfigurationException(ModelComparison.Describe([.. differences, .. later]));
         }
 
-        List<ProgramRecord> programs = silo.IsNewProgramIn(history) ? [silo.Program, .. history.Programs] : history.Programs;
-        return new ModelHistory([.. silo.NewClassesIn(history), .. history.Classes], programs);
+        List<ProgramRecord> programs = silo.IsNewProgram ? [silo.Program, .. history.Programs] : history.Programs;
+        return new ModelHistory([.. silo.NewClasses, .. history.Classes], programs);
     }
 
     public static ModelHistory Read(string path)

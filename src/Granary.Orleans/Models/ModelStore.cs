@@ -61,13 +61,13 @@ internal sealed class ModelStore(IGranaryClient client, IOptions<ClusterOptions>
             puts[differences.Key] = JsonSerializer.SerializeToUtf8Bytes(rest, ModelJson.Default.ClassRecord);
         }
 
-        foreach (var added in silo.NewClassesIn(stored.History))
+        foreach (var added in silo.NewClasses)
         {
             var key = $"{Classes}{Uri.EscapeDataString(added.GrainType)}/{added.Hash()}";
             puts[key] = JsonSerializer.SerializeToUtf8Bytes(added, ModelJson.Default.ClassRecord);
         }
 
-        if (silo.IsNewProgramIn(stored.History))
+        if (silo.IsNewProgram)
         {
             puts[Programs + silo.Program.Hash()] = JsonSerializer.SerializeToUtf8Bytes(silo.Program, ModelJson.Default.ProgramRecord);
         }

@@ -5,7 +5,7 @@ internal sealed record RecordedType(string Key, IReadOnlyDictionary<string, Type
 {
     public TypeRecord Record => All[Key];
 
-    public string Label => TypeKeys.LabelOf(Key);
+    public string Label => Removal.LabelOf(Key);
 
     public string ShortName => TypeKeys.ShortNameOf(Key);
 

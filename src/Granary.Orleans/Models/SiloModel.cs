@@ -50,6 +50,11 @@ internal sealed class SiloModel
     public ProgramRecord Program => field ??= new(
         _services.GetService<IHostEnvironment>()?.ApplicationName ?? "", [.. Classes.Select(static one => one.GrainType)]);
 
+    /// <summary>Those that the history lacks. A class that has run before needs no comparison, which lets a rollback start.</summary>
+    public List<ClassRecord> NewClasses { get; private set; } = [];
+
+    public bool IsNewProgram { get; private set; }
+
     public IReadOnlySet<string> Removals { get; }
 
     /// <summary>Takes the stored names from a history, and returns itself. It must precede every other call.</summary>
@@ -59,18 +64,11 @@ internal sealed class SiloModel
         RefuseUpgradesOfParts();
         Classes.RemoveAll(one => Array.TrueForAll(one.States, static state => state.IsElsewhere)
             && one is { HasReminders: false, Namespaces: [] } && !history.Classes.Exists(old => old.GrainType == one.GrainType));
+        var recorded = history.Classes.ToLookup(static one => one.GrainType);
+        NewClasses = Classes.FindAll(one => !recorded[one.GrainType].Select(static old => old.Hash()).Contains(one.Hash()));
+        IsNewProgram = !history.Programs.Exists(one => one.Name == Program.Name && one.GrainTypes.SequenceEqual(Program.GrainTypes));
         return this;
     }
-
-    /// <summary>A class that has run before needs no comparison, which lets a rollback start.</summary>
-    public List<ClassRecord> NewClassesIn(ModelHistory history)
-    {
-        var recorded = history.Classes.ToLookup(static one => one.GrainType);
-        return Classes.FindAll(one => !recorded[one.GrainType].Select(static old => old.Hash()).Contains(one.Hash()));
-    }
-
-    public bool IsNewProgramIn(ModelHistory history) =>
-        !history.Programs.Exists(one => one.Name == Program.Name && one.GrainTypes.SequenceEqual(Program.GrainTypes));
 
     /// <summary>Whether the program has a class, even if this silo does not run it.</summary>
     public bool HasClass(string key) => _serializer.Names.Find(key) is not null;

@@ -3,10 +3,7 @@ namespace Granary.Orleans.Models;
 /// <summary>Reads the keys of recorded types, such as <c>Shop.Order+Line, Shop</c>.</summary>
 internal static class TypeKeys
 {
-    /// <summary>Returns the full name as the application writes it.</summary>
-    public static string LabelOf(string key) => key.Split('[', ',', '`')[0].Replace('+', '.');
-
-    public static string ShortNameOf(string key) => LabelOf(key).Split('.')[^1];
+    public static string ShortNameOf(string key) => Removal.LabelOf(key).Split('.')[^1];
 
     public static string AssemblyOf(string key) => key.Split(',')[^1].Trim();
 

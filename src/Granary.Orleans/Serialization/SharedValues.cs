@@ -22,6 +22,9 @@ internal sealed class SharedValues(TypeNames names, SharedValues? visible, bool 
     private List<(WrittenValue View, object Inner)>? _views;
     private int _lastId = 1;
 
+    /// <summary>Collects the objects of classes inside the state, if it is not null.</summary>
+    public List<object>? Objects { get; init; }
+
     /// <summary>Whether a place that Json.NET reads refers to an object in one that it passes over.</summary>
     public bool HasReferenceIntoHidden { get; private set; }
 

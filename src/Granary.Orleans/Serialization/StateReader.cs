@@ -46,6 +46,9 @@ internal sealed partial class StateReader
     /// <summary>Whether the writer has never read the members without a public setter, so that they may hold anything.</summary>
     public bool IsOfOrleans => HasProperties && _text.Span[^1] != '\n';
 
+    /// <summary>The objects of classes that the read has created.</summary>
+    public List<object> Objects { get; } = [];
+
     /// <summary>The field that is being read, for errors.</summary>
     public StoredField? Field { get; set; }
 
@@ -65,11 +68,7 @@ internal sealed partial class StateReader
             // Throws if anything follows.
             json.Read();
             reader._repairs?.ForEach(static repair => repair());
-            if (reader._obstacle is { } obstacle)
-            {
-                UnknownMembers.AddTo(value is null or ValueType ? throw new FormatException(obstacle) : value).Obstacle = obstacle;
-            }
-
+            reader.AttachTo(value);
             return value;
         }
         catch (Exception failure) when (LargeStack.IsOfData(failure))
@@ -197,9 +196,7 @@ internal sealed partial class StateReader
         }
         else if (!HasProperties)
         {
-            var member = $"{instance.GetType().FullName!.Split('[')[0].Replace('+', '.')}.{name}";
-            _obstacle ??= $"Another release has stored {member}, which this one can neither use nor keep. Deploy that release, or drop " +
-                $"the member: {Removal.LineFor(member)}";
+            _obstacle ??= UnknownMembers.RefusalOf(instance.GetType(), name);
         }
     }
 
@@ -211,6 +208,21 @@ internal sealed partial class StateReader
 
     [GeneratedRegex($"\"\\$type\":\\s*\"[^\"]*, {Header.Fields}=[0-9]")]
     private static partial Regex FieldsElsewhere();
+
+    // A write learns from the root what it must do for the unknown members of the other objects.
+    private void AttachTo(object? root)
+    {
+        if (_obstacle is not null)
+        {
+            UnknownMembers.AddTo(root is null or ValueType ? throw new FormatException(_obstacle) : root).Obstacle = _obstacle;
+        }
+
+        // Orleans and earlier releases have left the members of removed properties behind, which must not stop a write.
+        if (_unknown is not null && !HasProperties && root is not (null or ValueType))
+        {
+            UnknownMembers.AddTo(root).Nested = new NestedObjects(Objects.FindAll(one => one != root));
+        }
+    }
 
     private int TargetOf(string id) => (_targets ??= FindTargets()).GetValueOrDefault(id, -1) is >= 0 and var start
         ? start

@@ -66,6 +66,16 @@ internal sealed class StateWriter
 
     public static (byte[] Text, bool IsCertain) Write(StateType state, object? value, UnknownMembers? unknown)
     {
+        if (unknown?.Nested is { } nested)
+        {
+            var listing = new SharedValues(state.Names, visible: null, mayFlatten: false) { Objects = [] };
+            Write(state, value, unknown, listing, skipsHidden: false);
+            if (UnknownMembers.Of(nested.Follow(listing.Objects, state.Codecs)) is { } lost)
+            {
+                throw new InvalidOperationException($"The state {state.Type} was not saved, because a record was replaced. {lost.Refusal}");
+            }
+        }
+
         var shared = new SharedValues(state.Names, visible: null, mayFlatten: true);
         var written = Write(state, value, unknown, shared, skipsHidden: false);
         var mayFlatten = !shared.HasReferenceToFlattened;

@@ -170,6 +170,23 @@ public sealed class ChangedStateTests(BothServers servers) : IAsyncDisposable
         static void AddIndex(ISiloBuilder silo) => silo.AddGranaryIndex<Original>("credit", static state => state.Credit);
     }
 
+    [Fact, Trait(Tier.Name, Tier.Full)]
+    public async Task Silos_record_their_models_concurrently_and_a_second_service_has_its_own()
+    {
+        Type[] releases = [Deployments.Holding<Original>(), Deployments.Holding<Renamed>()];
+        await Task.WhenAll(releases.Select(release => Task.Run(() => _cluster.Join(release))));
+
+        // Whichever was first, the other has taken its name for the member.
+        var storages = _cluster.Hosts.Select(static host => StateSerializers.Of(host.Services)).ToList();
+        var texts = storages.Select(static one => $"{one.Serialize(new Original(1))} {one.Serialize(new Renamed(1))}");
+        Assert.Contains(texts, static text => !text.Contains("Credit") || !text.Contains("Balance"));
+
+        await _cluster.Change<Original>(static _ => new Original(5));
+        await using var other = new QueueCluster(servers.Of(Product.Granary).Address);
+        await other.Deploy(Deployments.Holding<Breaking.Order>());
+        Assert.Equal(1, await other.CountKeys($"orleans/{other.Id}/model/classes/holder/"));
+    }
+
     [Fact]
     public async Task A_gap_in_the_versions_of_upgrades_stops_the_start()
     {

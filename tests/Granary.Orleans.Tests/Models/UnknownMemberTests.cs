@@ -39,6 +39,27 @@ public sealed partial class UnknownMemberTests
     }
 
     [Fact]
+    public void A_copy_of_a_nested_record_keeps_them_and_a_new_or_removed_one_has_none()
+    {
+        var read = ReadLines();
+        read.Lines = [read.Lines[0] with { Count = 2 }, read.Lines[1], new Line("new", 1)];
+        Serializer.Serialize(read);
+        read.Lines = [read.Lines[0] with { Count = 3 }, read.Lines[2]];
+
+        Assert.Contains("""[{"Sku":"tea","Count":3,"Price":9},{"Sku":"new","Count":1}]""", $"{Serializer.Serialize(read)}");
+    }
+
+    [Fact]
+    public void A_record_that_may_be_a_copy_is_refused()
+    {
+        var read = ReadLines();
+        read.Lines[0] = read.Lines[0] with { Sku = "coffee" };
+
+        var refusal = Assert.Throws<InvalidOperationException>(() => Serializer.Serialize(read));
+        Assert.Contains($"AddGranaryRemoval(\"{typeof(UnknownMemberTests)}.Line.Price\")", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void An_excluded_member_is_not_kept()
     {
         var read = Serializer.Deserialize<Earlier>(Retype<Earlier>(new Earlier(), "\"Nodes\"", "\"Token\":\"secret\",\"Nodes\""));
@@ -57,6 +78,9 @@ public sealed partial class UnknownMemberTests
         Assert.Contains("Two of its keys are equal", refusal.Message, StringComparison.Ordinal);
     }
 
+    private static Earlier ReadLines() => Serializer.Deserialize<Earlier>(
+        Retype<Earlier>(new Earlier { Lines = [new("tea", 1), new("jam", 1)] }, "\"Count\":1", "\"Count\":1,\"Price\":9"))!;
+
     private static T As<T>(object state) => Serializer.Deserialize<T>(Retype<T>(state, "{", "{"))!;
 
     private static BinaryData Retype<T>(object state, string oldText, string newText)
@@ -68,7 +92,9 @@ public sealed partial class UnknownMemberTests
     [GeneratedRegex(@"\+(Earlier|Later),")]
     private static partial Regex RootName();
 
-    private readonly record struct Money(int Amount);
+    private readonly record struct Money<T>(T Amount);
+
+    private sealed record Line(string Sku, int Count);
 
     private sealed class Node
     {
@@ -81,7 +107,9 @@ public sealed partial class UnknownMemberTests
     {
         public List<Node> Nodes { get; set; } = [];
 
-        public Money Price { get; set; }
+        public List<Line> Lines { get; set; } = [];
+
+        public Money<int> Price { get; set; }
 
         [Newtonsoft.Json.JsonIgnore]
         public string? Token { get; set; }

@@ -206,7 +206,11 @@ internal sealed class QueueCluster(string address) : IAsyncDisposable
         builder.Services.Configure<ClusterOptions>(cluster => cluster.ClusterId = cluster.ServiceId = _id);
         var host = builder.Build();
         await host.StartAsync(Cancellation);
-        _hosts.Add(host);
+        lock (_hosts)
+        {
+            _hosts.Add(host);
+        }
+
         return host;
     }
 

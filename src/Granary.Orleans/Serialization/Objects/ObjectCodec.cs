@@ -84,6 +84,11 @@ internal sealed class ObjectCodec : TypeCodec
         writer.IsCertain &= !Description.Callbacks.RunAfterRead && Extension is null;
 
         var written = writer.Begin(identity, Type, slot, isArray: false);
+        if (identity is not null && !writer.IsAtRoot)
+        {
+            writer.Shared.Objects?.Add(identity);
+        }
+
         var (field, deferred, wasInObject, wasHidden) = (writer.Field, writer.Deferred, writer.IsInObject, writer.IsHidden);
         (writer.Deferred, writer.IsInObject) = (null, true);
         foreach (var member in _members)
@@ -116,6 +121,11 @@ internal sealed class ObjectCodec : TypeCodec
 
         var instance = Description.Create();
         reader.Register(header.Id, instance, header.Start);
+        if (_isReference)
+        {
+            reader.Objects.Add(instance);
+        }
+
         Description.Callbacks.OnDeserializing?.Invoke(instance);
 
         var outer = reader.Field;

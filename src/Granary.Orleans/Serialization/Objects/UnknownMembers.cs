@@ -18,6 +18,22 @@ internal sealed class UnknownMembers(Type owner)
     /// <summary>At the root: why a write of the state would lose data, or null.</summary>
     public string? Obstacle { get; set; }
 
+    /// <summary>At the root: its objects, if some of them have unknown members.</summary>
+    public NestedObjects? Nested { get; set; }
+
+    /// <summary>Whether a member has another value than null.</summary>
+    public bool HasData => _members.Exists(static member => member.Value.ValueKind != JsonValueKind.Null);
+
+    /// <summary>Says that this release cannot keep the members, and names the remedy.</summary>
+    public string Refusal => RefusalOf(owner, _members.Find(static member => member.Value.ValueKind != JsonValueKind.Null).Name);
+
+    public static string RefusalOf(Type type, string name)
+    {
+        var member = $"{Removal.LabelOf(type.FullName!)}.{name}";
+        return $"Another release has stored {member}, which this one can neither use nor keep. Deploy that release, or drop the member: " +
+            Removal.LineFor(member);
+    }
+
     public static UnknownMembers? Of(object? holder) =>
         _isAnyKept && holder is not null && Kept.TryGetValue(holder, out var members) ? members : null;
 
@@ -27,7 +43,7 @@ internal sealed class UnknownMembers(Type owner)
         return Kept.GetValue(instance, static instance => new UnknownMembers(instance.GetType()));
     }
 
-    /// <summary>Gives a grain's state object the unknown members of its new content, or none.</summary>
+    /// <summary>Gives a copy, or a grain's state object, the unknown members of an object, or none.</summary>
     public static void Pass(object? content, object holder)
     {
         if (Of(content) is { } members)
