@@ -52,6 +52,7 @@ internal sealed class QueueReader : IObservedQueue
         Services = services;
         Queue = queue;
         Subscriptions = host.GetRequiredKeyedService<SubscriptionLookup>(services.Name);
+        Pacing = host.GetRequiredService<HandlerPacing>();
         Cleanup = new QueueCleanup(services, queue, epoch);
         Sender = new MessageSender(this, host);
         Failures = new FailurePolicy(this, records, host);
@@ -63,6 +64,8 @@ internal sealed class QueueReader : IObservedQueue
     public int Queue { get; }
 
     public SubscriptionLookup Subscriptions { get; }
+
+    public HandlerPacing Pacing { get; }
 
     public QueueCleanup Cleanup { get; }
 

@@ -39,7 +39,10 @@ internal sealed class StreamSubscribers(StreamBacklog backlog, QueueReader reade
             _loops.ForEach(static loop => loop.Wake());
         }
 
-        LookUp().Ignore();
+        if (!_loops.Exists(static loop => loop.IsPausing))
+        {
+            LookUp().Ignore();
+        }
     }
 
     /// <summary>Completes after a lookup that has begun after this call. Callers share it.</summary>

@@ -12,6 +12,10 @@ internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscrib
     private bool _isClosed;
     private bool _isRunning;
 
+    // When a handler's last batch has begun, and the end of the backlog at that time.
+    private long _batchBegunAt;
+    private long _endAtBatch;
+
     public Guid Id => subscription.Id;
 
     public GrainId Subscriber => subscription.Subscriber;
@@ -29,6 +33,9 @@ internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscrib
     public long HandledFrom { get; private set; } = stream.Backlog.PositionOf(subscription.Id);
 
     public bool IsOpen => !_isClosed && !reader.IsClosed && !reader.Stopping.IsCancellationRequested;
+
+    /// <summary>Whether it lets items collect, and will then have the stream's subscriptions looked up.</summary>
+    public bool IsPausing { get; private set; }
 
     public Task Running { get; private set; } = Task.CompletedTask;
 
@@ -73,6 +80,11 @@ internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscrib
             {
                 var delivery = new Delivery(this, message);
                 delivery.SkipItems(PartlyHandled.Position == Position ? PartlyHandled.HandledItems : 0);
+                if (IsOfHandler)
+                {
+                    await Pace();
+                }
+
                 await Deliver(delivery);
                 reader.Failures.Report.Remove(delivery);
                 stream.Settle();
@@ -86,6 +98,21 @@ internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscrib
         {
             _isRunning = false;
         }
+    }
+
+    // Only items that have arrived since the last batch wait, so a backlog drains at full speed.
+    private async ValueTask Pace()
+    {
+        var delay = Position >= _endAtBatch ? reader.Pacing.DelayAfter(_batchBegunAt) : TimeSpan.Zero;
+        if (delay > TimeSpan.Zero)
+        {
+            IsPausing = true;
+            await Task.Delay(delay, reader.Stopping);
+            IsPausing = false;
+            stream.LookUp().Ignore();
+        }
+
+        (_batchBegunAt, _endAtBatch) = (reader.Pacing.Begin(_batchBegunAt), Backlog.End);
     }
 
     private async Task Deliver(Delivery delivery)

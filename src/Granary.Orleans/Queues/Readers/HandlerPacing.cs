@@ -1,0 +1,54 @@
+using System.Diagnostics;
+
+namespace Granary.Orleans.Queues.Readers;
+
+/// <summary>Lets the items of a busy silo's handlers collect, so that more of them share a txn. It is thread-safe.</summary>
+/// <remarks>
+/// A batch costs several times as much as an item. A subscription's batches begin a millisecond apart for each subscription that has
+/// recently had one. So nothing waits below a thousand batches a second, and no item waits for longer than a period.
+/// </remarks>
+internal sealed class HandlerPacing
+{
+    // A timer is too coarse for less.
+    private const int MinSubscriptions = 8;
+    private const int PeriodMilliseconds = 100;
+
+    private readonly Lock _gate = new();
+    private long _period;
+    private int _inPeriod;
+    private int _inLastPeriod;
+
+    /// <summary>Returns how long a subscription must wait whose last batch has begun at a timestamp.</summary>
+    public TimeSpan DelayAfter(long lastBatch)
+    {
+        lock (_gate)
+        {
+            Advance();
+            var interval = _inLastPeriod < MinSubscriptions ? 0 : Math.Min(_inLastPeriod, PeriodMilliseconds);
+            return TimeSpan.FromMilliseconds(interval) - Stopwatch.GetElapsedTime(lastBatch);
+        }
+    }
+
+    /// <summary>Records that a subscription begins a batch, and returns the timestamp.</summary>
+    public long Begin(long lastBatch)
+    {
+        lock (_gate)
+        {
+            Advance();
+            _inPeriod += PeriodOf(lastBatch) == _period ? 0 : 1;
+            return Stopwatch.GetTimestamp();
+        }
+    }
+
+    private static long PeriodOf(long timestamp) => timestamp / (Stopwatch.Frequency * PeriodMilliseconds / 1000);
+
+    private void Advance()
+    {
+        var period = PeriodOf(Stopwatch.GetTimestamp());
+        if (period != _period)
+        {
+            _inLastPeriod = period == _period + 1 ? _inPeriod : 0;
+            (_period, _inPeriod) = (period, 0);
+        }
+    }
+}
