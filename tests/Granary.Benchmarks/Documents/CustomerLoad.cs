@@ -60,7 +60,7 @@ internal sealed class CustomerLoad(IServiceProvider silo, Type grainClass, Compa
     private Workload Calls(string name, double target, int callers, Func<ICustomerGrain, Task> call) => new(name, target, async token =>
         (await new ClientLoad(options).Measure(callers, key => call(GrainOf(IdOf(key))), token)).PerSecond);
 
-    private Workload Messages(string name, Func<ICustomerGrain, Task> send) => new(name, Target: 3, async token =>
+    private Workload Messages(string name, Func<ICustomerGrain, Task> send) => new(name, Target: 4, async token =>
     {
         return MessagesPerRound / (await Tally.Arrivals.Measure(MessagesPerRound, SendAll, token)).TotalSeconds;
 

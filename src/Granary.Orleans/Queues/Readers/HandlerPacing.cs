@@ -4,8 +4,8 @@ namespace Granary.Orleans.Queues.Readers;
 
 /// <summary>Lets the items of a busy silo's handlers collect, so that more of them share a txn. It is thread-safe.</summary>
 /// <remarks>
-/// A batch costs several times as much as an item. A subscription's batches begin a millisecond apart for each subscription that has
-/// recently had one. So nothing waits below a thousand batches a second, and no item waits for longer than a period.
+/// A batch costs several times as much as an item. A subscription's batches begin two milliseconds apart for each subscription that
+/// has recently had one. So nothing waits below 500 batches a second, and no item waits for longer than a period.
 /// </remarks>
 internal sealed class HandlerPacing
 {
@@ -24,7 +24,7 @@ internal sealed class HandlerPacing
         lock (_gate)
         {
             Advance();
-            var interval = _inLastPeriod < MinSubscriptions ? 0 : Math.Min(_inLastPeriod, PeriodMilliseconds);
+            var interval = _inLastPeriod < MinSubscriptions ? 0 : Math.Min(2 * _inLastPeriod, PeriodMilliseconds);
             return TimeSpan.FromMilliseconds(interval) - Stopwatch.GetElapsedTime(lastBatch);
         }
     }

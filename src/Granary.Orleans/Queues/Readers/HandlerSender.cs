@@ -37,7 +37,7 @@ internal sealed class HandlerSender(QueueServices services, int queue, IServiceP
 
         // If the call fails without a response, any of its items may be the cause.
         loop.MaxItems = 1;
-        var result = await _grains.GetGrain<IHandlerExtension>(loop.Subscriber).Handle(batch);
+        var result = await loop.Reference<IHandlerExtension>(_grains).Handle(batch);
         if (result is null)
         {
             _handlers.Remove(loop.Subscriber.Type);

@@ -48,7 +48,7 @@ internal abstract class SubscriberCalls
     public abstract object? HandshakeAfter(StreamSequenceToken token);
 
     private sealed class Typed<TExtension, THandshake>(IGrainFactory grains, string provider) : SubscriberCalls
-        where TExtension : IAddressable
+        where TExtension : class, IAddressable
         where THandshake : class
     {
         private static readonly Deliver CallDeliver = typeof(TExtension).GetMethod(nameof(DeliverBatch))!.CreateDelegate<Deliver>();
@@ -65,12 +65,12 @@ internal abstract class SubscriberCalls
         public override async Task<object?> DeliverBatch(SubscriptionLoop loop, QueueMessage message)
         {
             var stream = new QualifiedStreamId(provider, message.StreamId);
-            var target = grains.GetGrain<TExtension>(loop.Subscriber);
+            var target = loop.Reference<TExtension>(grains);
             return await CallDeliver(target, GuidId.GetGuidId(loop.Id), stream, message, (THandshake?)loop.Handshake, default);
         }
 
         public override Task ErrorInStream(SubscriptionLoop loop, Exception failure) =>
-            CallNotify(grains.GetGrain<TExtension>(loop.Subscriber), GuidId.GetGuidId(loop.Id), failure, default);
+            CallNotify(loop.Reference<TExtension>(grains), GuidId.GetGuidId(loop.Id), failure, default);
 
         public override object? HandshakeAfter(StreamSequenceToken token) => CreateHandshake(token);
     }

@@ -1,5 +1,6 @@
 using Granary.Client.Connections;
 using Granary.Orleans.Queues.Subscribers;
+using Orleans;
 using Orleans.Runtime;
 
 namespace Granary.Orleans.Queues.Readers;
@@ -9,6 +10,7 @@ internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscrib
 {
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(4));
 
+    private IAddressable? _reference;
     private bool _isClosed;
     private bool _isRunning;
 
@@ -62,6 +64,11 @@ internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscrib
             Running = Run();
         }
     }
+
+    /// <summary>Returns a reference to one of the subscriber's extensions. It keeps the last, because a new one is expensive.</summary>
+    public TExtension Reference<TExtension>(IGrainFactory grains)
+        where TExtension : class, IAddressable =>
+        (TExtension)(_reference = _reference as TExtension ?? grains.GetGrain<TExtension>(Subscriber));
 
     public void Close() => _isClosed = true;
 
