@@ -1,6 +1,6 @@
 using System.Text;
 using Granary.Replication.Engines;
-using Granary.Replication.Postgres.ConnectionStrings;
+using Granary.Settings;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
@@ -23,7 +23,8 @@ public sealed class PostgresDatabase : IDisposable
     /// <exception cref="EngineFailedException">The connection string or the schema name is invalid.</exception>
     public PostgresDatabase(PostgresOptions options)
     {
-        if (Encoding.UTF8.GetByteCount(options.Schema) is 0 or > MaxSchemaBytes || options.Schema.Any(char.IsControl) || PostgresConnectionString.MayContainPassword(options.Schema))
+        if (Encoding.UTF8.GetByteCount(options.Schema) is 0 or > MaxSchemaBytes || options.Schema.Any(char.IsControl)
+            || Passwords.MayBeIn(options.Schema))
         {
             throw new EngineFailedException($"--postgres-schema must be a name of 1 to {MaxSchemaBytes} bytes without control characters");
         }

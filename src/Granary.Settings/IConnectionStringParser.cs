@@ -8,9 +8,6 @@ internal interface IConnectionStringParser
     /// <summary>Whether the environment alone names a database.</summary>
     bool IsIn(IDictionary environment);
 
-    /// <summary>Whether a text looks as if it contained a password, and must therefore not be quoted in a message.</summary>
-    bool MayContainPassword(string text);
-
     /// <summary>Returns the driver's form of a connection string, completed from the environment.</summary>
     /// <exception cref="FormatException">The string or a variable is invalid.</exception>
     string Normalize(string text, IDictionary environment);

@@ -19,11 +19,11 @@ internal static class SettingsReader
     /// <param name="flags">Flags as given, by name.</param>
     /// <param name="configFile">The file, if one was named by flag.</param>
     /// <param name="environment">The environment's variables.</param>
-    /// <param name="parser">Parses the connection string.</param>
+    /// <param name="parser">Returns the parser of the connection string, if the engine needs one.</param>
     /// <param name="warn">Receives warnings about settings that are ignored.</param>
     /// <exception cref="SettingsException">A setting cannot be used.</exception>
     public static ServerOptions Read(
-        IReadOnlyDictionary<string, string> flags, string? configFile, IDictionary environment, IConnectionStringParser parser,
+        IReadOnlyDictionary<string, string> flags, string? configFile, IDictionary environment, Func<IConnectionStringParser> parser,
         Action<string> warn)
     {
         configFile ??= SettingSources.NamedIn(environment, SettingSources.ConfigFileVariable);
@@ -78,7 +78,8 @@ internal static class SettingsReader
         }
     }
 
-    private static ServerOptions Apply(List<Setting> settings, IDictionary environment, IConnectionStringParser parser, Action<string> warn)
+    private static ServerOptions Apply(
+        List<Setting> settings, IDictionary environment, Func<IConnectionStringParser> parser, Action<string> warn)
     {
         var options = new ServerOptions();
         foreach (var setting in settings)
@@ -89,7 +90,7 @@ internal static class SettingsReader
             }
             catch (FormatException exception)
             {
-                var problem = parser.MayContainPassword(setting.Value)
+                var problem = Passwords.MayBeIn(setting.Value)
                     ? "the value is invalid, and is not shown because it may contain a password"
                     : exception.Message;
                 throw new SettingsException($"{setting.Source}: {problem}");
@@ -143,10 +144,10 @@ internal static class SettingsReader
         return traces is not null && FlagValues.Bool(traces.Value) ? options : options with { Tracing = null };
     }
 
-    private static ServerOptions WithPostgres(ServerOptions options, IDictionary environment, IConnectionStringParser parser)
+    private static ServerOptions WithPostgres(ServerOptions options, IDictionary environment, Func<IConnectionStringParser> parser)
     {
         var postgres = options.Postgres;
-        if (options.Engine == Engine.Postgres && postgres.ConnectionString.Length == 0 && !parser.IsIn(environment))
+        if (options.Engine == Engine.Postgres && postgres.ConnectionString.Length == 0 && !parser().IsIn(environment))
         {
             throw new SettingsException("--engine=postgres needs the connection string of the database: set --postgres, GRANARY_POSTGRES, postgres in the configuration file, or PGHOST and the other PG* variables");
         }
@@ -158,7 +159,7 @@ internal static class SettingsReader
 
         try
         {
-            var connectionString = options.Engine == Engine.Postgres ? parser.Normalize(postgres.ConnectionString, environment) : "";
+            var connectionString = options.Engine == Engine.Postgres ? parser().Normalize(postgres.ConnectionString, environment) : "";
             return options with { Postgres = postgres with { ConnectionString = connectionString } };
         }
         catch (FormatException exception)

@@ -19,8 +19,17 @@ internal static class EngineModules
     public static EngineModule For(ServerContext server, PeerNetwork network) => server.Options.Engine switch
     {
         Engine.Memory => new MemoryModule(server, network),
-        Engine.Postgres => new PostgresModule(server, network),
+        Engine.Postgres => LoadPostgres().CreateModule(server, network),
         Engine.Raft => new RaftModule(server, network),
         _ => new EmbeddedModule(server, network),
     };
+
+    /// <exception cref="SettingsException">The program lacks the package.</exception>
+    public static IPostgresProvider LoadPostgres()
+    {
+        // The name is a constant, so the native build keeps the type.
+        var type = Type.GetType("Granary.Replication.Postgres.Hosting.PostgresProvider, Granary.Replication.Postgres")
+            ?? throw new SettingsException("--engine=postgres needs the package Granary.Postgres: add it to the program's project");
+        return (IPostgresProvider)Activator.CreateInstance(type)!;
+    }
 }

@@ -2,6 +2,7 @@ using System.Collections;
 using System.Data.Common;
 using System.Net;
 using System.Text.RegularExpressions;
+using Granary.Settings;
 using Npgsql;
 
 namespace Granary.Replication.Postgres.ConnectionStrings;
@@ -18,9 +19,6 @@ public static partial class PostgresConnectionString
 
     /// <summary>Whether the environment alone names a database.</summary>
     public static bool IsIn(IDictionary environment) => LibpqDefaults.NamesDatabase(environment);
-
-    /// <summary>Whether a text looks as if it contained a password, and must therefore not be quoted in a message.</summary>
-    public static bool MayContainPassword(string text) => PasswordMarker().IsMatch(text);
 
     /// <param name="text">The connection string in any of the three forms, or empty.</param>
     /// <param name="environment">The source of the PG* variables.</param>
@@ -100,7 +98,7 @@ public static partial class PostgresConnectionString
     {
         foreach (var keyword in settings.Keys.Where(static keyword => keyword is not ("Password" or "SSL Password")))
         {
-            if (settings[keyword] is string value && MayContainPassword(value))
+            if (settings[keyword] is string value && Passwords.MayBeIn(value))
             {
                 throw new FormatException($"the value of \"{keyword}\" seems to contain a password: a separator is missing");
             }
@@ -119,7 +117,4 @@ public static partial class PostgresConnectionString
 
     [GeneratedRegex(@"^([\w.-]+|\[[\w:.%]+\])(:[0-9]{1,5})?$")]
     private static partial Regex HostAndPort();
-
-    [GeneratedRegex(@"(password|passwd|pwd|psw)\s*[=:]|://.*@|^[^/\s]*:.*@", RegexOptions.IgnoreCase | RegexOptions.NonBacktracking | RegexOptions.Singleline)]
-    private static partial Regex PasswordMarker();
 }

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Granary.Replication.Postgres.ConnectionStrings;
 using Granary.Settings;
 
 namespace Granary.Server.Commands;
@@ -35,12 +34,12 @@ internal static class UsageErrors
         }
 
         // If the shell has split an unquoted connection string, the rejected argument may be any part of a password.
-        var postgres = Array.FindIndex(args, static arg => (arg.StartsWith('-') && FlagName(arg) == "postgres") || PostgresConnectionString.MayContainPassword(arg));
+        var postgres = Array.FindIndex(args, static arg => (arg.StartsWith('-') && FlagName(arg) == "postgres") || Passwords.MayBeIn(arg));
         var rejected = unmatched is [var first, ..]
             ? Array.FindLastIndex(args, arg => Arguments.DoubleDash(arg).Contains(first, StringComparison.Ordinal))
             : -1;
         var message = unmatched is [var token, ..] ? Unknown(command, token) : parsed.Errors[0].Message;
-        if (postgres >= 0 && (rejected >= postgres || PostgresConnectionString.MayContainPassword(message)))
+        if (postgres >= 0 && (rejected >= postgres || Passwords.MayBeIn(message)))
         {
             return $"argument {Math.Max(rejected, postgres) + 1} is not a known flag. It is not shown, because it may be part of a connection string, which needs quotes if it has spaces";
         }
@@ -74,7 +73,7 @@ internal static class UsageErrors
     };
 
     private static bool HasCredentials(string[] args) =>
-        args.Any(static arg => FlagName(arg) == "user" || FlagName(arg).Contains("password", StringComparison.Ordinal) || PostgresConnectionString.MayContainPassword(arg));
+        args.Any(static arg => FlagName(arg) == "user" || FlagName(arg).Contains("password", StringComparison.Ordinal) || Passwords.MayBeIn(arg));
 
     private static string FlagName(string arg) => arg.TrimStart('-').Split('=')[0];
 

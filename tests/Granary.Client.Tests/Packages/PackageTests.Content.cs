@@ -91,6 +91,14 @@ public sealed partial class PackageTests
     public void A_package_for_a_separate_store_does_not_bring_the_server(string id) =>
         Assert.Empty(DependenciesOf(id).Intersect([PartsPackage, "RocksDB"]));
 
+    [Fact]
+    public void Only_the_engine_and_the_program_bring_Npgsql()
+    {
+        Assert.Equal(["Granary.Postgres"], Libraries.Where(id => DependenciesOf(id).Contains("Npgsql")));
+        Assert.Contains(FilesOf("granary"), static file => file.EndsWith("/Npgsql.dll", StringComparison.Ordinal));
+        Assert.Contains(FilesOf("granary"), static file => file.EndsWith("/Granary.Replication.Postgres.dll", StringComparison.Ordinal));
+    }
+
     private IEnumerable<string> ProjectsIn(string id) => FilesOf(id)
         .Where(static file => file.StartsWith("lib/net11.0/", StringComparison.Ordinal) && Path.GetExtension(file) == ".dll")
         .Select(static file => Path.GetFileNameWithoutExtension(file))

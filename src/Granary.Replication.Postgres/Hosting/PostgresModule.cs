@@ -1,11 +1,13 @@
 using Granary.Hosting.Data;
+using Granary.Hosting.Engines;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Replication.Engines;
-using Granary.Replication.Postgres;
 using Granary.Settings;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 
-namespace Granary.Hosting.Engines;
+namespace Granary.Replication.Postgres.Hosting;
 
 /// <summary>A member whose log is in PostgreSQL.</summary>
 internal sealed partial class PostgresModule(ServerContext server, PeerNetwork network) : ClusterModule(server, network)
