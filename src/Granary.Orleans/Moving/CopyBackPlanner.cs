@@ -84,6 +84,7 @@ internal sealed class CopyBackPlanner(
             return;
         }
 
+        List<string> differing = [];
         await new BulkCopy($"Comparing the states of the old provider '{name}'", logger) { Concurrency = 1 }.Run(
             states.List(withPayloads: true, cancellationToken),
             (row, _) =>
@@ -93,6 +94,10 @@ internal sealed class CopyBackPlanner(
                 {
                     plan.Settle(row.Key);
                 }
+                else if (own is not null && states.HasHiddenRows)
+                {
+                    differing.Add(row.Key);
+                }
                 else if (own is null && lacksTombstones && SurplusOf(plan, row) is { } surplus)
                 {
                     plan.Surplus.Add(surplus);
@@ -101,6 +106,9 @@ internal sealed class CopyBackPlanner(
                 return Task.FromResult(false);
             },
             cancellationToken);
+
+        // An equal row with the same key may be one that the provider does not read.
+        differing.ForEach(row => plan.Add(row, plan.ValueOf(row)!.Value));
 
         // Those with a tombstone are cleared by that.
         if (plan.Surplus.Count > 0)

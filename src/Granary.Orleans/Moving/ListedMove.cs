@@ -18,6 +18,9 @@ internal sealed class ListedMove
     // Enough to fill the batches of reads and writes.
     private const int Concurrency = 256;
 
+    // Stays within the connection pool of an old provider.
+    private const int OldReads = 32;
+
     private readonly StoragePair _storages;
     private readonly OldStates _states;
     private readonly MoveTally _tally;
@@ -48,7 +51,8 @@ internal sealed class ListedMove
     public async Task Run(long expected, ILogger logger, CancellationToken cancellationToken)
     {
         var taken = await ReadTakenRows(cancellationToken);
-        await new BulkCopy($"Moving the states of '{_storages.Name}' to Granary", logger) { Concurrency = Concurrency, Expected = expected }
+        var concurrency = _states.HasHiddenRows ? OldReads : Concurrency;
+        await new BulkCopy($"Moving the states of '{_storages.Name}' to Granary", logger) { Concurrency = concurrency, Expected = expected }
             .Run(_states.List(withPayloads: true, cancellationToken), (row, token) => Move(row, taken, token), cancellationToken);
     }
 
@@ -86,7 +90,7 @@ internal sealed class ListedMove
         var (expected, hasMoved) = (row.Payload, false);
         if (stored is null)
         {
-            if (_reader.Convert(row, owner) is not var (value, _))
+            if (_reader.Convert(row, owner) is not var (value, _) || !await IsCurrent(row, owner, cancellationToken))
             {
                 return false;
             }
@@ -108,12 +112,29 @@ internal sealed class ListedMove
         {
             _tally.CountMoved();
         }
-        else
+        else if (await IsCurrent(row, owner, cancellationToken))
         {
             _tally.CountRemaining(row, "Granary has another value, which its grain has not written since it moved. Save it in its grain.");
         }
 
         return hasMoved;
+    }
+
+    // A row that another has replaced is left out. If the provider finds none, its options may be wrong, so the row remains.
+    private async Task<bool> IsCurrent(OldRow row, RowOwner owner, CancellationToken cancellationToken)
+    {
+        if (!_states.HasHiddenRows)
+        {
+            return true;
+        }
+
+        if (await _converter.ReadOld(owner, cancellationToken) is not var (etag, value))
+        {
+            _tally.CountRemaining(row, "The old provider does not find it. If the old release does, use its options, such as HashPicker.");
+            return false;
+        }
+
+        return etag == row.ETag && _converter.MayBeEqual(owner.Type!, row.Payload, value);
     }
 
     // Grains of several classes can read one row, so a read by one does not show that the others have no use for it.

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using Granary.Client;
+using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Serialization;
+using Orleans;
 using Orleans.Storage;
 
 namespace Granary.Orleans.Moving;
@@ -58,6 +60,10 @@ internal sealed class PayloadConverter(StoragePair storages, IGrainStorageSerial
         Bytes Rewrite(Bytes text) => Of(type).Rewrite(storages.Serializer, storages.Serializer, text);
     }
 
+    /// <summary>Reads a state through the old provider, and returns its ETag and its value for Granary; null if it has no row.</summary>
+    public Task<(string? ETag, Bytes Value)?> ReadOld(RowOwner owner, CancellationToken cancellationToken) =>
+        Of(owner.Type!).ReadOld(storages, owner, cancellationToken);
+
     private static Typed Of(Type type) =>
         OfType.GetOrAdd(type, static type => (Typed)Activator.CreateInstance(typeof(Typed<>).MakeGenericType(type))!);
 
@@ -66,6 +72,8 @@ internal sealed class PayloadConverter(StoragePair storages, IGrainStorageSerial
         public abstract object? Read(IGrainStorageSerializer reader, Bytes bytes);
 
         public abstract Bytes Rewrite(IGrainStorageSerializer reader, IGrainStorageSerializer writer, Bytes bytes);
+
+        public abstract Task<(string? ETag, Bytes Value)?> ReadOld(StoragePair storages, RowOwner owner, CancellationToken token);
     }
 
     private sealed class Typed<T> : Typed
@@ -74,5 +82,12 @@ internal sealed class PayloadConverter(StoragePair storages, IGrainStorageSerial
 
         public override Bytes Rewrite(IGrainStorageSerializer reader, IGrainStorageSerializer writer, Bytes bytes) =>
             writer.Serialize((T?)Read(reader, bytes)).ToMemory();
+
+        public override async Task<(string? ETag, Bytes Value)?> ReadOld(StoragePair storages, RowOwner owner, CancellationToken token)
+        {
+            var state = new GrainState<T>();
+            await storages.Old.ReadStateAsync(owner.StateName, owner.Grain, state, token);
+            return state.RecordExists ? (state.ETag, storages.Serializer.Serialize(state.State).ToMemory()) : null;
+        }
     }
 }

@@ -68,6 +68,29 @@ public sealed class AdoNetMoveTests(BothServers servers) : MoveTests(servers)
     }
 
     [Fact]
+    public async Task A_row_that_the_provider_does_not_read_does_not_move()
+    {
+        await App.Run(Stage.Old, static old => Task.WhenAll(old.Counter("twice").Add(1), old.Counter("hidden").Add(1)));
+        await _postgres.Execute(
+            """
+            ALTER TABLE OrleansStorage DROP CONSTRAINT orleansstorage_pkey, ADD COLUMN Hash int DEFAULT 0;
+            UPDATE OrleansStorage SET Hash = 1;
+            ALTER TABLE OrleansStorage ADD UNIQUE (Hash, ServiceId, GrainTypeString, GrainIdN0, GrainIdN1, GrainIdExtensionString);
+            UPDATE OrleansQuery SET QueryText = replace(QueryText, 'WHERE ServiceId', 'WHERE Hash = 0 AND ServiceId')
+                WHERE QueryKey LIKE '%StorageKey';
+            """,
+            Cancellation);
+        await App.Run(Stage.Old, static old => old.Counter("twice").Add(5));
+
+        await using var moving = await App.Start(Stage.In);
+        var report = await moving.Move.MoveAllAsync(Cancellation);
+
+        Assert.Equal(1, report.Moved);
+        Assert.Contains("does not find it", Assert.Single(report.RemainingStates).Value, StringComparison.Ordinal);
+        Assert.Equal((int[])[5, 0], await moving.Values("twice", "hidden"));
+    }
+
+    [Fact]
     public async Task A_word_that_is_stored_as_a_number_is_offered_in_both_cases()
     {
         await App.Run(Stage.Old, static old => Task.WhenAll(((string[])["cafe", "a+b", "42"]).Select(key => old.Counter(key).Add(1))));

@@ -1,3 +1,4 @@
+using Granary.Orleans.Moving;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.Configuration;
@@ -55,7 +56,34 @@ public sealed class RedisMoveTests(BothServers servers) : MoveTests(servers)
 
         await using var back = await App.Start(Stage.Back);
 
-        Assert.Equal(1, App.Log.CountOf("voucher/counter/v/state differently"));
+        var refusal = await Refusal(Stage.Back);
+
+        Assert.Contains("voucher/counter/v/state. Nothing was copied", refusal, StringComparison.Ordinal);
+        Assert.Equal(before, await App.Old.Dump(withMembership: false));
+        await using var back = await App.Abandoning(refusal).Start(Stage.Back);
+        Assert.NotEqual(before, await App.Old.Dump(withMembership: false));
+    }
+
+    [Fact]
+    public async Task A_listing_fails_if_Redis_restarts_during_it()
+    {
+        await App.Run(Stage.Old, static old => Task.WhenAll(Enumerable.Range(0, 10).Select(i => old.Counter($"k{i}").Add(1))));
+        await using var moving = await App.Start(Stage.In);
+        var services = moving.Host.Services;
+        var states = services.GetRequiredService<OldListings>().Known(services.GetRequiredService<MovedStorages>().Find("Default")!)!;
+        Assert.Equal(10, await states.List(withPayloads: true, Cancellation).CountAsync(Cancellation));
+        await using var rows = states.List(withPayloads: true, Cancellation).GetAsyncEnumerator(Cancellation);
+        Assert.True(await rows.MoveNextAsync());
+
+        await _redis.Kill(Cancellation);
+        await _redis.StartAgain(Cancellation);
+
+        await Assert.ThrowsAnyAsync<Exception>(async () =>
+        {
+            while (await rows.MoveNextAsync())
+            {
+            }
+        });
     }
 
     [Fact]

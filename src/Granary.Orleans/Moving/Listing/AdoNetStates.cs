@@ -34,6 +34,9 @@ internal sealed class AdoNetStates(
 
     public override object Database => options.Property("DataSource") ?? options.Property("ConnectionString")!;
 
+    // The provider's statement also compares hashes of the key, which depend on its options and on the version of Orleans.
+    public override bool HasHiddenRows => true;
+
     private MethodInfo? CreateConnection =>
         options.GetType().Assembly.GetType(OrleansInternals.AdoNetConnectionsClass)?.GetMethod("CreateConnection");
 

@@ -12,6 +12,9 @@ internal abstract class OldStates(ListedStorage storage)
     /// <summary>Two storages with an equal value certainly share their rows.</summary>
     public abstract object Database { get; }
 
+    /// <summary>Whether a listing can have rows that the provider does not read, and so several with one key.</summary>
+    public virtual bool HasHiddenRows => false;
+
     /// <summary>Returns the <see cref="OldRow.Key"/> of the row in which the provider stores a state.</summary>
     public abstract string RowOf(string stateName, GrainId grain);
 

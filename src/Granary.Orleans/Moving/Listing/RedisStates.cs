@@ -25,6 +25,7 @@ internal sealed class RedisStates(ListedStorage storage, object options, string 
     public override async IAsyncEnumerable<OldRow> List(bool withPayloads, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await using var redis = await RedisConnection.Open(options, cancellationToken);
+        var primaries = await redis.DescribePrimaries();
         var prefixes = Storage.SoleUsers?.ConvertAll(user => $"{_prefix}{user.Type}/") ?? [_prefix];
         var keys = prefixes.ToAsyncEnumerable().SelectMany(redis.KeysUnder);
         HashSet<UInt128> seen = [];
@@ -50,6 +51,11 @@ internal sealed class RedisStates(ListedStorage storage, object options, string 
                         break;
                 }
             }
+        }
+
+        if (await redis.DescribePrimaries() != primaries)
+        {
+            throw new IOException("Redis has restarted, reconnected or failed over, so the list of its keys may be incomplete. Try again.");
         }
     }
 
