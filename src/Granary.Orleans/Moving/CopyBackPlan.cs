@@ -30,6 +30,10 @@ internal sealed class CopyBackPlan(StoragePair storages, OldStates? states)
     /// <summary>Whether a tombstone applies. It does not if its state or another with that row exists.</summary>
     public bool Clears(StoredState tombstone) => states is null || ValueOf(states.RowOf(tombstone.Name, tombstone.Grain)) is null;
 
+    /// <summary>Whether the old provider is not known to have a state's value.</summary>
+    public bool Differs(StoredState state) =>
+        states is null || !_own.GetValueOrDefault(Hashes.Of(states.RowOf(state.Name, state.Grain))).IsSettled;
+
     /// <summary>Whether a state must be copied. Of equal states that share a row, only the first is. It is not thread-safe.</summary>
     public bool Copies(StoredState state)
     {

@@ -132,10 +132,15 @@ internal sealed partial class MoveBackStart(
         }
 
         var plans = await ActivatorUtilities.CreateInstance<CopyBackPlanner>(services).Plan(pending, cancellationToken);
+        foreach (var plan in plans)
+        {
+            await CopyOf(plan).Check(plan, cancellationToken);
+        }
+
         await RecordFirstWrite(progress, pending, view, cancellationToken);
         foreach (var plan in plans)
         {
-            await ActivatorUtilities.CreateInstance<StateCopyBack>(services, plan.Storages).Run(plan, cancellationToken);
+            await CopyOf(plan).Run(plan, cancellationToken);
         }
 
         if (pending.Exists(static one => one.Data == MovedData.Reminders))
@@ -149,6 +154,8 @@ internal sealed partial class MoveBackStart(
         await client.Txn().Then([Op.Put(keys.Phase, MoveKeys.MovedBack), Op.Delete(keys.Directories), .. completions])
             .CommitAsync(cancellationToken);
     }
+
+    private StateCopyBack CopyOf(CopyBackPlan plan) => ActivatorUtilities.CreateInstance<StateCopyBack>(services, plan.Storages);
 
     // From now on, a change of the old store's content is no sign of a rollback.
     private async Task RecordFirstWrite(MoveProgress progress, List<Judged> pending, OldStoreView view, CancellationToken token)

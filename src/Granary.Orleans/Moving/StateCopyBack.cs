@@ -1,59 +1,95 @@
+using System.Collections.Concurrent;
 using System.Reflection;
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
+using Granary.Orleans.Models;
 using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Serialization;
 using Granary.Orleans.Storage;
-using Granary.Platform;
 using Microsoft.Extensions.Logging;
 using Orleans;
 using Orleans.Runtime;
 using Orleans.Serialization.Serializers;
 using Orleans.Serialization.TypeSystem;
+using Orleans.Storage;
 
 namespace Granary.Orleans.Moving;
 
 /// <summary>Applies the states and the tombstones of one of Granary's grain storages to the old provider.</summary>
-internal sealed partial class StateCopyBack(
+internal sealed class StateCopyBack(
     StoragePair storages,
+    GranaryMoveOptions options,
     IGranaryClient client,
     MoveKeys keys,
     GrainModels models,
     TypeConverter types,
     IActivatorProvider activators,
-    ILogger<StateCopyBack> logger)
+    ILogger<StateCopyBack> logger,
+    RecordedStates? recorded = null)
 {
-    private static readonly MethodInfo CopyOfType =
-        typeof(StateCopyBack).GetMethod(nameof(CopyAs), BindingFlags.Instance | BindingFlags.NonPublic)!;
+    private const int NamedStates = 10;
+
+    private static readonly MethodInfo CopyOfType = Method(nameof(CopyAs));
+    private static readonly MethodInfo CheckOfType = Method(nameof(IsChangedAs));
 
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
-    private readonly MessageThrottle _differences = new(TimeProvider.System, TimeSpan.FromMinutes(1), messages: 10);
+
+    private string Entry => $"values/{storages.Name}";
+
+    private string Remedy =>
+        "Orleans' default serializer leaves out private fields, and replaces false, 0 and null with a member's initializer. Change the " +
+        $"class or the old provider's serializer, or to accept that, {GranaryMoveOptions.RemedyOf(Entry)}.";
+
+    /// <summary>Refuses the copy if the old provider's serializer would change a state. It writes nothing.</summary>
+    public async Task Check(CopyBackPlan plan, CancellationToken cancellationToken)
+    {
+        if (storages.OldOptions is not [{ GrainStorageSerializer: { } serializer }] || options.Abandoned.Contains(Entry))
+        {
+            return;
+        }
+
+        ConcurrentQueue<StoredState> changed = new();
+        await new BulkCopy($"Checking the states for the old provider '{storages.Name}'", logger).Run(
+            StoredState.List(client, storages.Own, withValues: false, cancellationToken).Where(plan.Differs),
+            async (state, token) =>
+            {
+                var type = await DeclaredType(state, token) ?? await TypeInText(state, token);
+                if (await (Task<bool>)CheckOfType.MakeGenericMethod(type).Invoke(this, [state, serializer, token])!)
+                {
+                    changed.Enqueue(state);
+                }
+
+                return false;
+            },
+            cancellationToken);
+        if (!changed.IsEmpty)
+        {
+            throw new OrleansConfigurationException(
+                $"The old provider '{storages.Name}' would change {changed.Count} states, such as " +
+                $"{string.Join(", ", changed.Take(NamedStates))}. Nothing was copied. {Remedy}");
+        }
+    }
 
     // Deletions come first, because the old provider may keep several of these states under one key.
     public async Task Run(CopyBackPlan plan, CancellationToken cancellationToken)
     {
         await new BulkCopy($"Clearing states in the old provider '{storages.Name}'", logger).Run(
             StoredState.List(client, keys.TombstonesOf(storages.Name), suffix: "", withValues: false, cancellationToken).Where(plan.Clears),
-            async (state, token) => await Copy(state, DeclaredType(state) ?? await TypeInTombstone(state, token), token),
+            async (state, token) => await Copy(state, await DeclaredType(state, token) ?? await TypeInTombstone(state, token), token),
             cancellationToken);
         await new BulkCopy($"Clearing the states that Granary lacks in the old provider '{storages.Name}'", logger).Run(
             plan.Surplus.ToAsyncEnumerable(), Clear, cancellationToken);
         var states = plan.HasChanges ? StoredState.List(client, storages.Own, withValues: false, cancellationToken) : null;
         await new BulkCopy($"Copying states to the old provider '{storages.Name}'", logger).Run(
             states?.Where(plan.Copies) ?? AsyncEnumerable.Empty<StoredState>(),
-            async (state, token) => await Copy(state, DeclaredType(state) ?? await TypeInText(state, token), token),
+            async (state, token) => await Copy(state, await DeclaredType(state, token) ?? await TypeInText(state, token), token),
             cancellationToken);
     }
 
-    [LoggerMessage(
-        1,
-        LogLevel.Warning,
-        "The old provider returns the state {Key} differently than it was written. Orleans' default serializer leaves out private " +
-        "fields, and replaces false, 0 and null with a member's initializer.{Suffix}")]
-    private static partial void LogDifference(ILogger logger, string key, string suffix);
+    private static MethodInfo Method(string name) => typeof(StateCopyBack).GetMethod(name, BindingFlags.Instance | BindingFlags.NonPublic)!;
 
     // A provider needs no type to clear a state.
     private async Task<bool> Clear(OldRow row, CancellationToken cancellationToken)
@@ -73,7 +109,19 @@ internal sealed partial class StateCopyBack(
         }
     }
 
-    private Type? DeclaredType(StoredState state) => models.StateOf(state.Grain, storages.Name, state.Name)?.Type;
+    // The name in a state's text may be that of a class which has been renamed since.
+    private async Task<Type?> DeclaredType(StoredState state, CancellationToken cancellationToken)
+    {
+        var declared = models.StateOf(state.Grain, storages.Name, state.Name)?.Type;
+        if (declared is not null || recorded is null)
+        {
+            return declared;
+        }
+
+        var address = new StateAddress(storages.Own, state.Name, state.Grain);
+        await recorded.Learn(address, cancellationToken);
+        return recorded.TypeOf(address);
+    }
 
     private async Task<Type> TypeInTombstone(StoredState state, CancellationToken cancellationToken) =>
         Resolve((await _batcher.Get(state.Stored.Key, cancellationToken))?.Value.ToString());
@@ -104,6 +152,13 @@ internal sealed partial class StateCopyBack(
     private Task<bool> Copy(StoredState state, Type type, CancellationToken cancellationToken) =>
         (Task<bool>)CopyOfType.MakeGenericMethod(type).Invoke(this, [state, cancellationToken])!;
 
+    private async Task<bool> IsChangedAs<T>(StoredState state, IGrainStorageSerializer old, CancellationToken cancellationToken)
+    {
+        var own = new GrainState<T>();
+        await storages.Own.ReadStored(state.Name, state.Grain, own, cancellationToken);
+        return !AreEqual(own, new GrainState<T>(old.Deserialize<T>(old.Serialize(own.State))!));
+    }
+
     private async Task<bool> CopyAs<T>(StoredState state, CancellationToken cancellationToken)
     {
         var own = new GrainState<T>();
@@ -124,10 +179,11 @@ internal sealed partial class StateCopyBack(
         old.State = own.State;
         await storages.Old.WriteStateAsync(state.Name, state.Grain, old, cancellationToken);
 
-        // The old provider's serializer may write what it cannot read.
-        if (!AreEqual(own, await ReadOld<T>(state, cancellationToken)) && _differences.TryPass(out var suffix))
+        // The provider's serializer may be unknown, so that only this read shows what it does.
+        var returned = await ReadOld<T>(state, cancellationToken);
+        if (!options.Abandoned.Contains(Entry) && !AreEqual(own, returned))
         {
-            LogDifference(logger, $"{state}", suffix);
+            throw new InvalidOperationException($"The old provider returns it differently than it was written. {Remedy}");
         }
 
         return true;

@@ -45,7 +45,7 @@ public sealed class RedisMoveTests(BothServers servers) : MoveTests(servers)
     }
 
     [Fact]
-    public async Task The_way_back_warns_of_a_value_that_the_old_serializer_loses()
+    public async Task The_way_back_refuses_a_value_that_the_old_serializer_loses_until_that_is_accepted()
     {
         await (await App.Start(Stage.Old)).DisposeAsync();
         await using (var moving = await App.Start(Stage.In))
@@ -54,7 +54,7 @@ public sealed class RedisMoveTests(BothServers servers) : MoveTests(servers)
             await moving.Storage.WriteStateAsync("voucher", moving.Counter("v").GetGrainId(), usedUp);
         }
 
-        await using var back = await App.Start(Stage.Back);
+        var before = await App.Old.Dump(withMembership: false);
 
         var refusal = await Refusal(Stage.Back);
 
