@@ -19,6 +19,7 @@ internal sealed partial class MoveInStart(
     MoveObstacles obstacles,
     OldStoreChanges changes,
     ServingSilos silos,
+    OldSiloMonitor monitor,
     ReminderCopy reminders,
     IOptions<ClusterMembershipOptions> membership,
     ILogger<MoveInStart> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
@@ -40,15 +41,6 @@ internal sealed partial class MoveInStart(
 
     public void Dispose() => _stopping.Dispose();
 
-    [LoggerMessage(
-        1,
-        LogLevel.Critical,
-        "Old silos are running: {Silos}. Grains are activated twice, and what the old silos save is lost. Stop them.")]
-    private static partial void LogOldSilos(ILogger logger, List<SiloAddress> silos);
-
-    [LoggerMessage(2, LogLevel.Warning, "Cannot check whether old silos use the old store: {Reason}")]
-    private static partial void LogUnchecked(ILogger logger, string reason);
-
     [LoggerMessage(3, LogLevel.Warning, "Attempt {Attempt} of the move has deleted the outdated data in Granary: {Providers}.")]
     private static partial void LogStartedOver(ILogger logger, int attempt, string providers);
 
@@ -57,7 +49,7 @@ internal sealed partial class MoveInStart(
         var retryTime = membership.Value.MaxJoinAttemptTime;
         await StartRetries.Run(() => Prepare(cancellationToken), StartRetries.IsOutage, retryTime, logger, cancellationToken);
         HasStarted = true;
-        _monitoring = options.IsRehearsal ? _monitoring : Task.Run(MonitorOldSilos, CancellationToken.None);
+        _monitoring = options.IsRehearsal ? _monitoring : Task.Run(() => monitor.Run(_stopping.Token), CancellationToken.None);
     }
 
     private async Task Stop(CancellationToken cancellationToken)
@@ -124,20 +116,8 @@ internal sealed partial class MoveInStart(
             }
             catch (Exception failure) when (!isRequired && !cancellationToken.IsCancellationRequested)
             {
-                LogUnchecked(logger, failure.Message);
+                monitor.ReportUnchecked(failure);
                 return new OldStoreView { IsUnread = true, Silos = progress.Record.Silos };
-            }
-        }
-    }
-
-    private async Task MonitorOldSilos()
-    {
-        using var timer = new PeriodicTimer(membership.Value.IAmAliveTablePublishTimeout);
-        while (await timer.WaitForNextTickAsync(_stopping.Token))
-        {
-            if (await TryFindOldSilos(_stopping.Token) is [_, ..] serving)
-            {
-                LogOldSilos(logger, serving);
             }
         }
     }
@@ -165,7 +145,7 @@ internal sealed partial class MoveInStart(
         }
         catch (Exception failure) when (!cancellationToken.IsCancellationRequested)
         {
-            LogUnchecked(logger, failure.Message);
+            monitor.ReportUnchecked(failure);
             return [];
         }
     }

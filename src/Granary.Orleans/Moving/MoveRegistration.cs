@@ -33,7 +33,8 @@ internal static class MoveRegistration
         services.TryAddSingleton<StorageOverlapWarning>();
         services.AddSingleton<OldStoreUsage>().AddSingleton<IMoveStatus, MoveStatus>();
         services.AddSingleton(static provider => new GranaryMove(provider));
-        services.AddSingleton<MoveInStart>();
+        services.AddSingleton<MoveInStart>().AddSingleton<OldSiloMonitor>();
+        services.AddHealthChecks().AddCheck<OldSiloMonitor>(OldSiloMonitor.Name);
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => provider.GetRequiredService<MoveInStart>());
         RefuseLaterProviders(services, names);
     }

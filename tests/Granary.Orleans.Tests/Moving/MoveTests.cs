@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Granary.Orleans.Tests.Storage;
 using Granary.Orleans.Tests.Transactions;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -276,9 +277,23 @@ public abstract class MoveTests(BothServers servers) : IAsyncLifetime
             options.IAmAliveTablePublishTimeout = TimeSpan.FromMilliseconds(500);
             options.NumMissedTableIAmAliveLimit = 200;
         }));
-        await using var late = await App.Start(Stage.Old);
-        await Eventually.Holds("it is logged", () => Task.FromResult(App.Log.CountOf("Old silos are running") > 0), Generous, Cancellation);
-        Assert.Contains("must not serve together", await Refusal(Stage.In), StringComparison.Ordinal);
+        var health = moving.Host.Services.GetRequiredService<HealthCheckService>();
+        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync(Cancellation)).Status);
+        await using (var late = await App.Start(Stage.Old))
+        {
+            await late.Counter("kept").Add(1);
+            await AwaitUnhealthy("Old silos are running");
+            Assert.Contains("must not serve together", await Refusal(Stage.In), StringComparison.Ordinal);
+        }
+
+        await AwaitUnhealthy("has been used since the move began");
+
+        Task AwaitUnhealthy(string reason) => Eventually.Holds(
+            reason,
+            async () => (await health.CheckHealthAsync(Cancellation)).Entries["granary-move"] is { Status: HealthStatus.Unhealthy } entry
+                && entry.Description!.Contains(reason, StringComparison.Ordinal),
+            Generous,
+            Cancellation);
     }
 
     [Fact]
