@@ -41,6 +41,21 @@ public sealed class RollForward : IDisposable
         _replica = new Replica(new WriteBufferStore(store, TableBytes), feedBytes: 0);
     }
 
+    /// <summary>Raises the revision of a store that was loaded from a snapshot, if it is an application's. It disposes the store.</summary>
+    public static RestoredCounts Finish(RocksStore store, RestoredCounts loaded, RevisionRaise raise, CancellationToken cancellationToken)
+    {
+        using (store)
+        {
+            if (!RevisionRaise.HasApplication(store))
+            {
+                return loaded;
+            }
+
+            using var replay = new RollForward(store, loaded);
+            return replay.Complete(bump: 0, authOff: false, raise, cancellationToken);
+        }
+    }
+
     /// <summary>Adds the next record, which is applied by <see cref="Flush"/> at the latest.</summary>
     /// <exception cref="InvalidOperationException">A record does not follow from the state.</exception>
     public void Add(LogRecord record, int encodedBytes, CancellationToken cancellationToken)
@@ -85,9 +100,15 @@ public sealed class RollForward : IDisposable
 
     /// <summary>Makes the result durable. The parameters are those of <see cref="SnapshotLoad.Run(SnapshotFile, IStore, ulong, bool, Action{long}?, CancellationToken)"/>.</summary>
     /// <exception cref="SnapshotRefusedException">The revision would be too large.</exception>
-    public RestoredCounts Complete(ulong bump, bool authOff, CancellationToken cancellationToken)
+    public RestoredCounts Complete(ulong bump, bool authOff, RevisionRaise? raise, CancellationToken cancellationToken)
     {
         Flush(cancellationToken);
+        if (raise is not null && (raise.IsOfApplication || RevisionRaise.HasApplication(_replica.Store)))
+        {
+            Raise(raise.After(SnapshotLoad.Bumped(_replica.State, bump).Revision), cancellationToken);
+            bump = 0;
+        }
+
         var store = _replica.Store;
         using var view = _replica.View();
         var state = SnapshotLoad.Bumped(view.State with { AppliedIndex = 0 }, bump);
@@ -104,6 +125,28 @@ public sealed class RollForward : IDisposable
     public void Dispose() => _replica.Dispose();
 
     private static IEnumerable<Effect> EffectsOf(LogRecord record) => (record as CommitsRecord)?.Commits.SelectMany(static commit => commit) ?? [];
+
+    private void Raise(long revision, CancellationToken cancellationToken)
+    {
+        Protos.KeyValue? earlier;
+        using (var view = _replica.View())
+        {
+            earlier = view.Find(OrleansKeys.Restored, view.Revision);
+        }
+
+        var next = revision + 1;
+        var marker = new Protos.KeyValue
+        {
+            Key = OrleansKeys.Restored,
+            CreateRevision = earlier?.CreateRevision ?? next,
+            ModRevision = next,
+            Version = (earlier?.Version ?? 0) + 1,
+        };
+        _replica.Apply(++_index, new RevisionBumpRecord(revision));
+        Publish(cancellationToken);
+        _replica.Apply(++_index, new CommitsRecord(next, [[new Effect(IsDelete: false, marker, earlier?.ModRevision ?? 0, earlier)]], []));
+        Publish(cancellationToken);
+    }
 
     private void Preload()
     {

@@ -67,6 +67,10 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
         return manifests.Select(static manifest => manifest.Newest).MaxBy(static newest => newest.Time);
     }
 
+    /// <summary>Returns the highest revision of any history, which no restored store may use again.</summary>
+    public long HighestRevision(CancellationToken cancellationToken) =>
+        Catalog.List(_target, "", cancellationToken).Objects.Select(static one => one.Revision).DefaultIfEmpty().Max();
+
     /// <summary>Lists the histories of all clusters, and the manifests that are damaged.</summary>
     /// <exception cref="BackupException">The location holds no backup.</exception>
     public (IReadOnlyList<History> Histories, IReadOnlyList<BackupProblem> Problems) List(CancellationToken cancellationToken)

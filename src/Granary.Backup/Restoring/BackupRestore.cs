@@ -16,8 +16,8 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
     /// <summary>The amount to add to the restored revision. Earlier revisions are then compacted.</summary>
     public ulong BumpRevision { get; init; }
 
-    /// <summary>The revision to which a lower one is bumped.</summary>
-    public long MinRevision { get; init; }
+    /// <summary>How the revision of an application's store is raised; null for a copy that will not serve.</summary>
+    public RevisionRaise? Raise { get; init; }
 
     public bool AuthDisabled { get; init; }
 
@@ -95,8 +95,7 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
         try
         {
             var point = ApplyChanges(plan, replay, startPhase("applying changes", plan.Changes.Sum(static file => file.Bytes)), cancellationToken);
-            var bump = Math.Max(BumpRevision, (ulong)Math.Max(0, MinRevision - point.Revision));
-            return (replay.Complete(bump, AuthDisabled, cancellationToken), point);
+            return (replay.Complete(BumpRevision, AuthDisabled, Raise, cancellationToken), point);
         }
         catch (InvalidOperationException exception)
         {

@@ -4,6 +4,7 @@ using Granary.Replication.Engines;
 using Granary.Replication.Raft;
 using Granary.Replication.Raft.Cluster;
 using Granary.Settings;
+using Granary.Snapshots;
 using Granary.Storage.Copies;
 
 namespace Granary.Hosting.Engines;
@@ -62,7 +63,8 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
     public override void AddStoreServices(IServiceCollection services)
     {
         base.AddStoreServices(services);
-        services.AddHostedService(provider => ActivatorUtilities.CreateInstance<RecoveryBump>(provider, Raft!.RecoveryRevision));
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<RecoveryBump>(provider, Raft!.RecoveryRevision));
+        services.AddHostedService(static provider => provider.GetRequiredService<RecoveryBump>());
     }
 
     /// <summary>Lets the other of two voters continue alone once this one has stopped, and returns whether it does.</summary>
@@ -86,8 +88,8 @@ internal sealed class RaftModule(ServerContext server, PeerNetwork network, IRep
             Host = host,
             Disk = Server.Disk,
             FoundingRefusal = _foundingRefusal,
-            RecoveryRevision = host is null && Server.Outer is not null
-                ? RecoveryRevision.After(ReplicaCopy.StateOf(store)?.Revision ?? 0, DateTimeOffset.UtcNow)
+            RecoveryRevision = host is null && (Server.Outer is not null || RevisionRaise.HasApplication(store))
+                ? new RevisionRaise(DateTimeOffset.UtcNow).After(ReplicaCopy.StateOf(store)?.Revision ?? 0)
                 : 0,
             FailsOverGrains = host is null && Server.FailsOverGrains,
         };

@@ -9,6 +9,7 @@ using Granary.Log.Segments;
 using Granary.Platform;
 using Granary.Replication.Raft.Cluster;
 using Granary.Settings;
+using Granary.Snapshots;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Hosting.Engines;
@@ -113,10 +114,10 @@ internal sealed partial class RestoreAtStart(ServerContext server, PeerNetwork n
             var histories = reader.List(cancellationToken).Histories;
             var history = Select(histories);
             RefuseBesideNewer(history, histories, url, cancellationToken);
-            var known = histories.SelectMany(static one => one.Windows).Select(static one => one.Last.Revision).DefaultIfEmpty().Max();
+            var known = reader.HighestRevision(cancellationToken);
             var restore = new BackupRestore(reader, history, target)
             {
-                MinRevision = server.Outer is null ? 0 : RecoveryRevision.After(known, DateTimeOffset.UtcNow),
+                Raise = new RevisionRaise(DateTimeOffset.UtcNow) { Known = known, IsOfApplication = server.Outer is not null },
             };
             DeleteFolder(directory.Store);
             DurableFiles.CreateDirectory(directory.Restore);

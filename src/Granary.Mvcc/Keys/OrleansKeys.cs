@@ -2,11 +2,16 @@ using Google.Protobuf;
 
 namespace Granary.Mvcc.Keys;
 
-/// <summary>Recognizes the keys of an Orleans application that matter to erasure. The names in them are escaped.</summary>
+/// <summary>Recognizes the keys of an Orleans application that matter to the server. The names in them are escaped.</summary>
 public static class OrleansKeys
 {
     // The state's type, the index's name and the hash of its definition.
     private const int IndexIdSegments = 3;
+
+    public static ByteString Root { get; } = ByteString.CopyFromUtf8("orleans/");
+
+    /// <summary>The key that each restore of an application's store writes, directly after it has raised the revision.</summary>
+    public static ByteString Restored { get; } = ByteString.CopyFromUtf8("orleans/granary/restored");
 
     /// <summary>Whether even an idle application overwrites a key: a heartbeat, a checkpoint, or an index's records or mark.</summary>
     public static bool IsBookkeeping(ReadOnlySpan<byte> key)

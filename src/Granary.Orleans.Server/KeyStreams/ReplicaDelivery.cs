@@ -1,4 +1,6 @@
+using Google.Protobuf;
 using Granary.Hosting.Engines;
+using Granary.Mvcc.Keys;
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Server.Stores;
 using Granary.Orleans.Streams;
@@ -75,10 +77,11 @@ internal sealed partial class ReplicaDelivery(
     private async Task RecordStarts(ServerRun run, CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, run.Ending);
-        var compacted = run.Services.GetRequiredService<IChangeSource>().CompactedRevision;
-        if (RecoveryRevision.Matches(compacted))
+        var restored = run.Services.GetRequiredService<IChangeSource>().Find(new(OrleansKeys.Restored, ByteString.Empty))?.ModRevision ?? 0;
+        var forced = run.Services.GetService<RecoveryBump>()?.Revision ?? 0;
+        if (Math.Max(restored, forced) is > 0 and var raised)
         {
-            await services.GetRequiredService<SubscriptionRegistry>().RecordReset(compacted, ending.Token);
+            await services.GetRequiredService<SubscriptionRegistry>().RecordReset(raised, ending.Token);
         }
 
         foreach (var binding in bindings.All)

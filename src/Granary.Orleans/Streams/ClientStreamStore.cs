@@ -70,6 +70,19 @@ internal class ClientStreamStore(IGranaryClient client, IOptions<ClusterOptions>
         Keys = usesDefault ? ReservedKeys.Default : own;
     }
 
+    /// <summary>Returns the revision of the store's last restore; null if it has had none, or if this user may not read that.</summary>
+    public async Task<long?> FindRestore(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await client.GetAsync(Bytes.Of(Mvcc.Keys.OrleansKeys.Restored), cancellationToken))?.ModRevision;
+        }
+        catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
+        {
+            return null;
+        }
+    }
+
     // The instance's user may be limited to some keys.
     private static async Task<bool> IfPermitted(Func<Task<bool>> check)
     {

@@ -41,12 +41,17 @@ internal sealed partial class RemoteDelivery(
     private static partial void LogFailed(ILogger logger, Exception exception);
 
     private Task<bool> AwaitStore(CancellationToken cancellationToken) =>
-        StartRetries.Run(() => Prepare(cancellationToken), StartRetries.IsOutageOrShortage, logger, cancellationToken);
+        StartRetries.Run(() => Prepare(isStart: true, cancellationToken), StartRetries.IsOutageOrShortage, logger, cancellationToken);
 
     // New implicit subscriptions start before a startup task or a grain of this silo can write.
-    private async Task<bool> Prepare(CancellationToken cancellationToken)
+    private async Task<bool> Prepare(bool isStart, CancellationToken cancellationToken)
     {
         await store.ChooseKeys(cancellationToken);
+        if (isStart && await store.FindRestore(cancellationToken) is { } restored)
+        {
+            await _registry.RecordReset(restored, cancellationToken);
+        }
+
         var checkpoints = Create<CheckpointStore>(store, Create<ClientSource>(store.Keys));
         foreach (var binding in bindings.All)
         {
@@ -99,7 +104,7 @@ internal sealed partial class RemoteDelivery(
     // The reset is reported to the subscriptions that exist before its record, so those that the store has lost come first.
     private async Task RecordReset(Subscription[] subscriptions, CancellationToken cancellationToken)
     {
-        await Prepare(cancellationToken);
+        await Prepare(isStart: false, cancellationToken);
         foreach (var chunk in subscriptions.Chunk(PartitionId.Count))
         {
             await _registry.Restore(chunk.Select(static one => one with { Start = 1 }), cancellationToken);

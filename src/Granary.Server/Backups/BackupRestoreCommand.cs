@@ -6,7 +6,6 @@ using Granary.Server.Commands;
 using Granary.Settings;
 using Granary.Snapshots;
 using Granary.Snapshots.Ordering;
-using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Server.Backups;
 
@@ -41,7 +40,16 @@ internal static class BackupRestoreCommand
             });
             return 0;
 
-            BackupRestore Prepare() => new(reader, backup.Select(parsed, reader, running: null, cancellationToken), target) { AuthDisabled = authDisabled, BumpRevision = bump };
+            BackupRestore Prepare() => new(reader, backup.Select(parsed, reader, running: null, cancellationToken), target)
+            {
+                AuthDisabled = authDisabled,
+                BumpRevision = bump,
+
+                // A snapshot's revision is raised when it is restored.
+                Raise = parsed.GetValue(output) is null
+                    ? Restore.RaiseFor(founder, bump) with { Known = reader.HighestRevision(cancellationToken) }
+                    : null,
+            };
         }, cancellationToken));
         return command;
     }
@@ -51,12 +59,7 @@ internal static class BackupRestoreCommand
         using var made = NewDataDirectory.Begin(path);
         made.ReportRemains();
         var result = await RestoredCopy.Run(prepare(), Restore.StoreOptions(made.Unfinished), made.Download, cancellationToken);
-        if (founder is not null)
-        {
-            using var store = new RocksStore(Restore.StoreOptions(made.Unfinished));
-            Restore.Found(founder, made.Unfinished, store);
-        }
-
+        Restore.Found(founder, made.Unfinished);
         cancellationToken.ThrowIfCancellationRequested();
         made.Complete();
         Restore.Report(result.Counts, path + serving);

@@ -22,6 +22,13 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
     /// <summary>The settings of the Raft member that the directory is for; null for a single server.</summary>
     public ServerOptions? Founder { get; init; }
 
+    /// <summary>How the revision of an application's store is raised; null for an exact copy.</summary>
+    public RevisionRaise? Raise { get; init; }
+
+    /// <summary>The members of a cluster restore at different times, so their revision cannot follow the clock.</summary>
+    public static RevisionRaise RaiseFor(ServerOptions? founder, ulong bump) =>
+        new(founder is null ? DateTimeOffset.UtcNow : null) { IsChosen = bump > 0 };
+
     /// <exception cref="SnapshotRefusedException">The file may not be restored as it is.</exception>
     public RestoredCounts Into(DataDirectory directory, IWorkProgress progress, CancellationToken cancellationToken)
     {
@@ -36,7 +43,13 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
             var loading = progress.Begin("loading", snapshot.SizeBytes);
             var restored = SnapshotLoad.RunWhileVerifying(
                 snapshot, store, BumpRevision, AuthDisabled, loading, verifying, cancellationToken);
-            Found(Founder, directory, store);
+            if (Raise is { } raise)
+            {
+                restored = RollForward.Finish(store, restored, raise, cancellationToken);
+            }
+
+            store.Dispose();
+            Found(Founder, directory);
             return restored;
         }
         finally
@@ -47,10 +60,11 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
     }
 
     /// <summary>Gives a restored store the Raft state of a founding member, unless it is for a single server.</summary>
-    public static void Found(ServerOptions? founder, DataDirectory directory, RocksStore store)
+    public static void Found(ServerOptions? founder, DataDirectory directory)
     {
         if (founder is not null)
         {
+            using var store = new RocksStore(StoreOptions(directory));
             Bootstrap.Found(RaftEngineSettings.Of(founder, directory.Raft, tls: null), store).GetAwaiter().GetResult();
         }
     }

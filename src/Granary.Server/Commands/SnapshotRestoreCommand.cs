@@ -18,7 +18,11 @@ internal static class SnapshotRestoreCommand
             var path = Path.GetFullPath(parsed.GetValue(file)!);
             var target = parsed.GetValue(directory)!;
             var (authDisabled, bump, serving, founder) = arguments.Read(parsed);
-            var restore = new Restore(path, parsed.GetValue(skipHash), authDisabled, bump) { Founder = founder };
+            var restore = new Restore(path, parsed.GetValue(skipHash), authDisabled, bump)
+            {
+                Founder = founder,
+                Raise = Restore.RaiseFor(founder, bump),
+            };
             using var made = NewDataDirectory.Begin(target);
             made.ReportRemains();
             var restored = await ConsoleProgress.Run(progress => Task.Run(() => restore.Into(made.Unfinished, progress, cancellationToken), cancellationToken));

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
-using Granary.Hosting.Engines;
 using Granary.Orleans;
+using Granary.Snapshots;
 using Granary.Streams;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
@@ -19,15 +19,54 @@ public sealed class RecoveryTests : BackedUpTest
     public void The_revision_follows_the_clock_unless_the_store_is_ahead_of_it()
     {
         var now = new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
-        var first = RecoveryRevision.After(known: 7, now);
+        var first = new RevisionRaise(now).After(7);
 
-        var later = RecoveryRevision.After(known: 7, now.AddSeconds(1));
-        var withSlowClock = RecoveryRevision.After(first + 7, now.AddYears(-1));
+        var later = new RevisionRaise(now.AddSeconds(1)).After(7);
+        var withSlowClock = new RevisionRaise(now.AddYears(-1)) { Known = first + 7 }.After(7);
 
         Assert.InRange(later, first + 1_000_000, 1L << 53);
         Assert.True(withSlowClock > first + 1_000_000_000);
-        Assert.All([first, later, withSlowClock], static revision => Assert.True(RecoveryRevision.Matches(revision)));
-        Assert.All([0, 1 << 20, first + 1], static revision => Assert.False(RecoveryRevision.Matches(revision)));
+    }
+
+    [Theory]
+    [InlineData("backup")]
+    [InlineData("snapshot")]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_restore_by_a_command_raises_the_revision_and_reports_the_reset(string command)
+    {
+        var source = await BackUpFor(command);
+
+        await Run(command, "restore", source, $"--data-dir={ContentRoot}/restored");
+
+        var restored = await StartRecording(["Granary:DataDir=restored"]);
+        Assert.True(await RevisionOf(restored) > 1_000_000_000);
+        await Eventually.Holds("the reset is reported", () => Task.FromResult(!_gaps.IsEmpty), Generous, Cancellation);
+        Assert.All(_gaps, static gap => Assert.True(gap.IsAfterReset));
+        await Ship(restored, "1");
+    }
+
+    [Theory]
+    [InlineData("backup")]
+    [InlineData("snapshot")]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Members_that_are_restored_one_by_one_continue_at_one_raised_revision(string command)
+    {
+        var source = await BackUpFor(command);
+        var members = NewMembers(2);
+        foreach (var member in members)
+        {
+            await Run(
+                command, "restore", source, $"--data-dir={ContentRoot}/.granary/{Setting("Name")}", $"--name={Setting("Name")}",
+                $"--initial-advertise-peer-urls={Setting("ListenPeerUrls")}", $"--initial-cluster={Setting("InitialCluster")}");
+
+            string Setting(string key) =>
+                member.Single(one => one.StartsWith($"Granary:{key}=", StringComparison.Ordinal)).Split('=', 2)[1];
+        }
+
+        var restored = await Task.WhenAll(members.Select(member => Start(member)));
+
+        Assert.True(await RevisionOf(restored[0]) > 1_000_000_000);
+        await Ship(restored[1], "1");
     }
 
     [Fact]
@@ -141,6 +180,21 @@ public sealed class RecoveryTests : BackedUpTest
 
     private static void WithShortReminders(ISiloBuilder silo) =>
         silo.UseGranary().Configure<ReminderOptions>(static options => options.MinimumReminderPeriod = TimeSpan.FromSeconds(1));
+
+    private static async Task Run(params string[] arguments) => Assert.Equal(0, (await Tool.Granary(Cancellation, arguments)).ExitCode);
+
+    private async Task<string> BackUpFor(string command)
+    {
+        await BackUpAndStop();
+        if (command == "backup")
+        {
+            return BackupDirectory;
+        }
+
+        var snapshot = Path.Combine(ContentRoot, "snapshot.db");
+        await Run("backup", "restore", BackupDirectory, "--output", snapshot);
+        return snapshot;
+    }
 
     private async Task BackUpAndStop()
     {

@@ -178,7 +178,9 @@ internal sealed class StoreCreation(
 
             // A concurrent request may have taken the port that was tried, and another one is then chosen.
             Validate(_catalog.State, new StoreRow(_row) { Port = 0 });
-            SnapshotLoad.Run(snapshot, store, request.BumpRevision, request.AuthDisabled, _ => RequireSpace(), cancellationToken);
+            var bump = request.BumpRevision;
+            var loaded = SnapshotLoad.Run(snapshot, store, bump, request.AuthDisabled, _ => RequireSpace(), cancellationToken);
+            RollForward.Finish(store, loaded, new RevisionRaise(DateTimeOffset.UtcNow) { IsChosen = bump > 0 }, cancellationToken);
         }
         catch (Exception exception) when (exception is SnapshotRefusedException or BoltDamagedException)
         {
