@@ -8,6 +8,9 @@ public sealed class EmptyStartTests
 {
     private const string Host = "22 1 254:0 / / rw - ext4 /dev/vda rw";
     private const string Container = "22 1 0:50 / / rw,relatime master:1 - overlay overlay rw";
+    private const string Rootless = "22 1 0:50 / / rw - fuse.fuse-overlayfs fuse-overlayfs rw";
+    private const string Subvolume = "22 1 0:31 /var/lib/docker/btrfs/subvolumes/4f2 / rw - btrfs /dev/vda rw";
+    private const string Memory = "32 22 0:60 / /tmp rw - tmpfs tmpfs rw";
     private const string Volume = "30 22 254:16 /volumes/a /my\\040data rw shared:2 master:1 - ext4 /dev/vdb rw";
     private const string VolumeInProgram = "30 22 254:16 /volumes/a /app/.granary rw - ext4 /dev/vdb rw";
     private const string EmptyDir = "31 22 254:0 /pods/1/volumes/kubernetes.io~empty-dir/data /scratch rw - ext4 /dev/vda rw";
@@ -67,6 +70,9 @@ public sealed class EmptyStartTests
     [InlineData("/app-data", false, null, Host)]
     [InlineData("/srv/shop/data", false, null, Host)]
     [InlineData("/srv/shop/data", false, "container", Container, Volume)]
+    [InlineData("/srv/shop/data", false, "container", Rootless)]
+    [InlineData("/srv/shop/data", false, "container", Subvolume)]
+    [InlineData("/tmp/shop", false, "container", Container, Memory)]
     [InlineData("/my data/shop", false, null, Container, Volume)]
     [InlineData("/my database", false, "container", Container, Volume)]
     [InlineData("/app/.granary/default", true, null, Container, VolumeInProgram)]
@@ -82,6 +88,38 @@ public sealed class EmptyStartTests
         Assert.Equal(reason is null, found is null);
         Assert.Contains(reason ?? "", found ?? "", StringComparison.Ordinal);
         Assert.Null((lifetime with { IsFromSource = true }).WhyShort(directory, isDefault));
+    }
+
+    [Fact]
+    [Needs(Need.Linux)]
+    public void Of_a_platforms_container_only_a_volume_lasts()
+    {
+        var lifetime = new DirectoryLifetime(IsFromSource: false, "/app", [SystemMount.Parse(Host), SystemMount.Parse(Volume)])
+        {
+            HasContainerVariable = true,
+        };
+
+        Assert.NotNull(lifetime.WhyShort("/srv/shop", isDefault: false));
+        Assert.Null(lifetime.WhyShort("/my data/shop", isDefault: false));
+    }
+
+    [Theory]
+    [InlineData("bin/Debug/net11.0", true)]
+    [InlineData("bin/x64/Release/net11.0/linux-x64", true)]
+    [InlineData("artifacts/bin/Shop/debug", true)]
+    [InlineData("", false)]
+    [InlineData("out", false)]
+    [InlineData("bin", false)]
+    [InlineData("bin/publish", false)]
+    [InlineData("bin/Release/net11.0/publish", false)]
+    [InlineData("bin/Release/net11.0/linux-x64/publish", false)]
+    public void Beside_a_project_only_its_build_runs_from_source(string folder, bool expected)
+    {
+        var root = Directory.CreateTempSubdirectory("granary-project-");
+        File.WriteAllText(Path.Combine(root.FullName, "Shop.csproj"), "");
+
+        Assert.Equal(expected, DirectoryLifetime.IsBuildOutput(Path.Combine(root.FullName, folder), root.FullName));
+        root.Delete(recursive: true);
     }
 
     [Fact]
