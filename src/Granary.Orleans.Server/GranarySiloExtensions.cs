@@ -54,6 +54,7 @@ public static class GranarySiloExtensions
         SiloEndpoints.AddTo(services);
         SiloAdmission.AddTo(services);
         ServiceIdCheck.AddTo(services);
+        IgnoredProtection.AddTo(services);
         PlainStart.AddTo(services);
         services.AddSingleton(static provider => provider.GetRequiredService<Deployment>().Server is { } server
             ? new ConfiguredQuota(server.QuotaBackendBytes, server.IsQuotaFromDisk)

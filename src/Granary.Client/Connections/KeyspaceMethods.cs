@@ -16,6 +16,9 @@ internal static class KeyspaceMethods
     public static readonly UnaryMethod<RangeMergeRequest, RangeMergeResponse> RangeMerge =
         new("KeyspaceAdmin/RangeMerge", CallKind.Write, RangeMergeResponse.Parser, Package);
 
+    public static readonly UnaryMethod<BackupStatusRequest, BackupStatusResponse> BackupStatus =
+        new("BackupAdmin/BackupStatus", CallKind.Read, BackupStatusResponse.Parser, Package);
+
     public static readonly UnaryMethod<UsageRequest, UsageResponse> Usage =
         new("KeyspaceAdmin/Usage", CallKind.Read, UsageResponse.Parser, Package);
 

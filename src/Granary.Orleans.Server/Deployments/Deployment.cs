@@ -53,6 +53,11 @@ internal sealed class Deployment : IDisposable
         if (isEmbedded)
         {
             var flags = IsTest ? TestSettings.Read(configuration, contentRoot) : SettingsSection.Read(configuration, contentRoot);
+            if (!IsTest)
+            {
+                IgnoredProtection.RefuseVariables(configuration, flags);
+            }
+
             ServerDirectories = [.. SettingsSection.ServerDirectories(configuration)];
             IsUnconfigured = flags.Count == 0;
             HasEngineSetting = flags.ContainsKey("engine");
@@ -61,7 +66,7 @@ internal sealed class Deployment : IDisposable
         }
         else
         {
-            SettingsSection.RefuseMisspelledSecret(configuration);
+            SettingsSection.RefuseMisspelled(configuration);
         }
 
         IsRehearsal = Rehearsal.IsRequested(configuration, Server);

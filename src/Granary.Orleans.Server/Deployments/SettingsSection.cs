@@ -46,14 +46,23 @@ internal static partial class SettingsSection
         .Select(static setting => setting.Path)
         .Except([ApplicationSecret.Setting, ApplicationSecret.FileSetting], StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>Refuses a misspelled secret, which an instance needs even if it ignores the rest of the section.</summary>
+    /// <summary>Returns the keys of the server's settings that are in effect, by the names of their flags.</summary>
+    public static Dictionary<string, string> KeysByFlag(IConfiguration configuration) => ServerSettingsIn(configuration)
+        .Where(static setting => ByKey.ContainsKey(Bare(setting.Key)) && setting.AsEnumerable().Any(static item => IsOn(item.Value)))
+        .GroupBy(static setting => ByKey[Bare(setting.Key)].Name)
+        .ToDictionary(static flag => flag.Key, static flag => flag.First().Path);
+
+    public static bool IsOn(string? value) => !string.IsNullOrWhiteSpace(value) && FlagValues.AsBool(value.Trim()) != false;
+
+    /// <summary>Refuses a misspelled secret or backup, which matter even if an instance ignores the rest of the section.</summary>
     /// <exception cref="OrleansConfigurationException">There is such a setting.</exception>
-    public static void RefuseMisspelledSecret(IConfiguration configuration)
+    public static void RefuseMisspelled(IConfiguration configuration)
     {
         var keys = Keys(configuration).ToHashSet();
         foreach (var setting in ServerSettingsIn(configuration).Where(setting => keys.Contains(setting.Path)))
         {
-            if (Spelling.Closest(Bare(setting.Key), ByKey.Keys) is { } close && ByKey[close].Name is "secret" or "secret-file")
+            var meant = Spelling.Closest(Bare(setting.Key), ByKey.Keys) is { } close ? ByKey[close].Name : null;
+            if (meant is "secret" or "secret-file" || (meant is "backup-url" && !ByKey.ContainsKey(Bare(setting.Key))))
             {
                 throw Unknown(setting);
             }
