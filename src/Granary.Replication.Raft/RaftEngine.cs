@@ -181,6 +181,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         var log = options.Directory.OpenLog(options.Journal, logger);
         try
         {
+            ReadReplicas.RequireFlag(identity, options, isLogEmpty: log.LastIndex == 0);
             await ForcedRecovery.RunOnce(options, identity, log, logger, cancellationToken);
             IPortBinding binding = options.Host is { } host
                 ? new SharedPortBinding(port, identity.Cluster.ClusterId, host)

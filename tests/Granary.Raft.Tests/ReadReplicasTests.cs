@@ -23,6 +23,19 @@ public sealed class ReadReplicasTests
         Assert.Throws<EngineFailedException>(() => ReadReplicas.ChooseId(new() { Cluster = _sixteen }, Options("r17", 17))).Message);
 
     [Fact]
+    public void A_replica_needs_its_flag_until_it_has_joined()
+    {
+        var identity = new Identity { IsReadReplica = true };
+        var withoutFlag = Options("r1", 1) with { IsReadReplica = false };
+
+        ReadReplicas.RequireFlag(identity, withoutFlag with { IsReadReplica = true }, isLogEmpty: true);
+        ReadReplicas.RequireFlag(identity, withoutFlag, isLogEmpty: false);
+        var refusal = Assert.Throws<EngineFailedException>(() => ReadReplicas.RequireFlag(identity, withoutFlag, isLogEmpty: true));
+
+        Assert.Contains("start with --read-replica", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_replica_replaces_its_predecessor_even_at_the_limit()
     {
         ReadReplicas.Admit(_sixteen, 99, Options("r3", 3));

@@ -145,6 +145,7 @@ public static partial class Bootstrap
         MemberId = memberId,
         DirectoryId = RandomId.New(),
         IsWitness = options.IsWitness,
+        IsReadReplica = options.IsReadReplica,
         Cluster = cluster,
 
         // A member that joins, or founds an empty store, has nothing to recover.

@@ -29,6 +29,18 @@ internal static class ReadReplicas
         }
     }
 
+    /// <summary>Refuses to start a replica without its flag before it has joined, because it would add itself as a voter.</summary>
+    /// <exception cref="EngineFailedException">The flag is missing.</exception>
+    public static void RequireFlag(Identity identity, RaftEngineOptions options, bool isLogEmpty)
+    {
+        if (identity.IsReadReplica && isLogEmpty && !options.IsReadReplica)
+        {
+            throw new EngineFailedException(
+                "the data directory is that of a read replica which has not joined yet: start with --read-replica. For a voter, " +
+                "run `etcdctl member add`, and start with an empty data directory");
+        }
+    }
+
     /// <summary>Adds a replica unless it is or was a member. It replaces an earlier replica with its name and peer URL.</summary>
     /// <exception cref="EngineFailedException">Another member has its peer URL, or the cluster has too many replicas.</exception>
     public static void Admit(ClusterState state, ulong id, RaftEngineOptions options)
