@@ -59,12 +59,12 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
     public IReadOnlyList<ulong> ListLeaders(CancellationToken cancellationToken) =>
         [.. Catalog.List(_target, "", cancellationToken).Objects.Select(static one => one.LeaderId).Distinct().Order()];
 
-    /// <summary>Returns the most recent object that the manifests of a cluster name, or null. It lists no other object.</summary>
-    public BackupObject? LastUploadOf(ulong clusterId, CancellationToken cancellationToken)
+    /// <summary>Returns the newest object of each leader of a cluster, as its manifest names it. It lists no other object.</summary>
+    public IReadOnlyList<BackupObject> LastUploadsOf(ulong clusterId, CancellationToken cancellationToken)
     {
         var names = Catalog.List(_target, Manifest.FolderOf(clusterId), cancellationToken).Manifests;
         var manifests = names.Select(name => Catalog.ReadManifest(_target, name, problems: [], cancellationToken)).OfType<Manifest>();
-        return manifests.Select(static manifest => manifest.Newest).MaxBy(static newest => newest.Time);
+        return [.. manifests.Select(static manifest => manifest.Newest)];
     }
 
     /// <summary>Returns the highest revision of any history, which no restored store may use again.</summary>

@@ -24,7 +24,11 @@ internal sealed class EmbeddedModule(ServerContext server, PeerNetwork network) 
 
         var disk = Server.LockReplica(resources, directory, cancellationToken);
         var (replica, records) = await EmbeddedLog.Replay(Server, resources, disk, cancellationToken);
-        await OutdatedDisk.Check(Server, replica, directory.Path, cancellationToken);
+        if (Options.Backup.Url is { } backup)
+        {
+            await new OutdatedDisk(Server, replica, directory, backup).Check(resources, cancellationToken);
+        }
+
         var logOptions = LogOptions with { Capacity = disk.Capacity, ClusterVersion = () => EmbeddedLog.VersionOf(Options, replica) };
         var commits = resources.Add(CommitLog.Open(records, replica, logOptions, Loggers.CreateLogger<CommitLog>()));
         var log = new StandaloneLog(commits);

@@ -108,6 +108,38 @@ public sealed class RecoveryTests : BackedUpTest
         await Start("Granary:DataDir=old", $"Granary:BackupUrl={BackupDirectory}-of-old");
     }
 
+    [Theory]
+    [InlineData("old")]
+    [InlineData("current")]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_disk_that_has_served_while_its_backup_was_unreadable_is_compared_later(string disk)
+    {
+        await Stop(await Start(["Granary:DataDir=current", .. WithBackup]));
+        Microsoft.VisualBasic.FileIO.FileSystem.CopyDirectory(Path.Combine(ContentRoot, "current"), Path.Combine(ContentRoot, "old"));
+        var original = await Start(["Granary:DataDir=current", .. WithBackup]);
+        await Ship(original, "1");
+        var uploaded = await AwaitBackup(original);
+        await Stop(original);
+        var manifests = Directory.GetDirectories(BackupDirectory, "manifests", SearchOption.AllDirectories).Single();
+        using var locked = File.Open(Directory.GetFiles(manifests)[0], FileMode.Open, FileAccess.Read, FileShare.None);
+        string[] settings = [$"Granary:DataDir={disk}", .. WithBackup];
+        var unverified = Path.Combine(ContentRoot, disk, "store", "unverified");
+
+        var app = await Start(settings);
+        while ((await StoreOf(app).PutAsync("filler", "", cancellationToken: Cancellation)).Revision < uploaded + 100)
+        {
+        }
+
+        Assert.True(File.Exists(unverified));
+        locked.Close();
+
+        var stopping = app.Lifetime.ApplicationStopping;
+        await Eventually.Holds(
+            "it is compared", () => Task.FromResult(stopping.IsCancellationRequested || !File.Exists(unverified)), Generous, Cancellation);
+        Assert.Equal(disk == "old", stopping.IsCancellationRequested);
+        Assert.Equal(disk == "old", Log.CountOf("is an older copy") > 0);
+    }
+
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_forced_recovery_raises_the_revision_once()
