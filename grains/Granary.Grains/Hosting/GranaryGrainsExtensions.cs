@@ -66,7 +66,8 @@ public static class GranaryGrainsExtensions
         services.AddSingleton<CompactionWorker>();
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<CompactionWorker>());
         services.AddSingleton(options.AutoCompaction);
-        services.AddHostedService<AutoCompaction>();
+        services.AddSingleton<AutoCompaction>();
+        services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<AutoCompaction>());
         services.AddSingleton<HistoryCoverage>();
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<HistoryCoverage>());
         services.AddSingleton(options.Balancing);

@@ -28,11 +28,20 @@ public sealed partial class AutoCompaction(
     private static readonly TimeSpan ShortestSaveInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RevisionInterval = TimeSpan.FromMinutes(5);
 
+    // A running subscriber stores its position at least once a minute.
+    private static readonly TimeSpan StallTime = TimeSpan.FromMinutes(5);
+
     private readonly MessageThrottle _fileErrors = new(time, TimeSpan.FromMinutes(10));
     private readonly MessageThrottle _waits = new(time, LongestInterval);
 
     // The last revision that this service compacted to, so that an idle store is not compacted again.
     private long _compacted;
+
+    // The first revision that could not be compacted because of a subscriber, and when that was.
+    private (long Revision, long Timestamp) _postponed;
+
+    /// <summary>The key of the checkpoint for which a compaction is overdue; null if there is none, and on a follower.</summary>
+    public string? StalledCheckpoint { get; private set; }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -125,6 +134,7 @@ public sealed partial class AutoCompaction(
         var compacted = Math.Max(0, Math.Max(_compacted, replica.State.CompactedRevision));
         if (!leader.IsLocal || revision <= compacted)
         {
+            StalledCheckpoint = null;
             return false;
         }
 
@@ -159,16 +169,24 @@ public sealed partial class AutoCompaction(
         using var view = replica.View();
         if (new StoredSubscriptions(view).OldestNeeded() is not { } needed || needed.Revision > revision)
         {
+            StalledCheckpoint = null;
             return revision;
         }
 
         if (budget is { AllowsMoreHistory: false })
         {
+            StalledCheckpoint = null;
             Log.Overtaking(logger, needed.Key, needed.Revision);
             return revision;
         }
 
-        if (_waits.TryPass())
+        if (needed.Revision > _postponed.Revision)
+        {
+            _postponed = (revision, time.GetTimestamp());
+        }
+
+        StalledCheckpoint = time.GetElapsedTime(_postponed.Timestamp) >= StallTime ? needed.Key : null;
+        if (StalledCheckpoint is not null && _waits.TryPass())
         {
             Log.Waiting(logger, needed.Revision, needed.Key[..(needed.Key.LastIndexOf('/') + 1)]);
         }

@@ -141,6 +141,7 @@ internal sealed partial class ReplicaDelivery(
         {
             await agent.StartAsync(ending.Token);
             run.Services.GetRequiredService<RunningAgent>().Agent = agent;
+            services.GetRequiredService<SubscriptionHealthCheck>().Agent = agent;
 
             // The claim only guides other instances, so no delivery waits for it. After a failure, the next start repeats it.
             ClaimKeys(ending.Token).Ignore();

@@ -15,7 +15,7 @@ internal static class Observability
     public static void AddTo(ISiloBuilder silo)
     {
         var services = silo.Services;
-        services.AddHealthChecks();
+        services.AddHealthChecks().AddCheck<ErasureHealthCheck>(ErasureHealthCheck.Name);
         services.PostConfigure<HealthCheckServiceOptions>(AddCheck);
         services.ConfigureOpenTelemetryMeterProvider(static meters => meters.AddMeter("Granary.*"));
         services.ConfigureOpenTelemetryTracerProvider(

@@ -32,6 +32,7 @@ internal static class KeyStreamServices
         services.AddSingleton<IChangeSource>(static all =>
             ActivatorUtilities.CreateInstance<ClientSource>(all, all.GetRequiredService<IStreamStore>().Keys));
 
+        services.AddSingleton<SubscriptionHealthCheck>().AddHealthChecks().AddCheck<SubscriptionHealthCheck>(SubscriptionHealthCheck.Name);
         services.AddSingleton<RemoteDelivery>().AddSingleton(new DeliveryChoice(HasReplica: false, typeof(RemoteDelivery)));
         services.AddSingleton<IGrainPropertiesProvider>(static all =>
             new DeliveryProperties(all.GetRequiredService<ImplicitBindings>(), all.GetRequiredService<DeliveryChoice>().HasReplica));

@@ -126,7 +126,7 @@ internal sealed partial class RemoteDelivery(
         {
             await source.FollowCheckpoints(following.Token).WaitAsync(cancellationToken);
             await agent.StartAsync(cancellationToken);
-            Agent = agent;
+            Agent = services.GetRequiredService<SubscriptionHealthCheck>().Agent = agent;
             Create<ReportWriter>(store.Keys, agent).Run(following.Token).Ignore();
             await agent.ExecuteTask!;
         }

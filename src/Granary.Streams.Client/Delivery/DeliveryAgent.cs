@@ -30,6 +30,8 @@ internal sealed partial class DeliveryAgent(
     // Follows the keys of the explicit subscriptions. A change is acknowledged once it is in the table.
     private IStreamCursor? _changes;
 
+    public DroppedChanges Dropped => services.Dropped;
+
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
         foreach (var binding in bindings.All)
@@ -146,10 +148,11 @@ internal sealed partial class DeliveryAgent(
         {
             _table.SetReset(pairs.Find(pair => pair.Key == _resetKey)?.ModRevision ?? 0);
             var removed = _table.Keys.ToHashSet();
+            Dropped.InvalidKeys.Clear();
             foreach (var pair in pairs)
             {
                 removed.Remove(pair.Key);
-                _table.Set(pair.Key, registry.Parse(pair));
+                Apply(pair);
             }
 
             foreach (var key in removed)
@@ -157,6 +160,7 @@ internal sealed partial class DeliveryAgent(
                 if (_table.RestOf(key) is { } ended)
                 {
                     LogEnded(services.Logger, $"{ended.Grain}", $"{ended.Stream}");
+                    Dropped.Ended[(ended.Grain, ended.Stream)] = true;
                 }
 
                 _table.Set(key, null);
@@ -165,6 +169,14 @@ internal sealed partial class DeliveryAgent(
             _changes?.Dispose();
             _changes = services.Source.Open(registry.Keys.AllSubscriptions, revision + 1);
         }
+    }
+
+    // A deletion has an empty value.
+    private void Apply(KeyValue pair)
+    {
+        var subscription = registry.Parse(pair);
+        _table.Set(pair.Key, subscription);
+        Dropped.Update(pair.Key, subscription, hasValue: !pair.Value.IsEmpty);
     }
 
     private async Task FollowSubscriptions(CancellationToken cancellationToken)
@@ -195,7 +207,7 @@ internal sealed partial class DeliveryAgent(
                         deleted.Add(key, rest);
                     }
 
-                    _table.Set(key, isDelete ? null : registry.Parse(change.Kv));
+                    Apply(change.Kv);
                 }
 
                 _changes.Acknowledge(batch);

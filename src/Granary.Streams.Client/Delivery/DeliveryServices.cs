@@ -22,6 +22,8 @@ internal sealed record DeliveryServices(
 
     public StreamRetries Retries { get; } = new(Logger);
 
+    public DroppedChanges Dropped { get; } = new();
+
     /// <summary>Limits the warnings that a client can cause with each write.</summary>
     public MessageThrottle KeyWarnings { get; } = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 

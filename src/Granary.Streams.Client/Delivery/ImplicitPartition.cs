@@ -260,6 +260,7 @@ internal sealed partial class ImplicitPartition : Partition
             var stream = _binding.StreamOf(grain.AsSpan());
             if (_binding.GrainOf(grain.AsSpan()) is not { } id)
             {
+                _services.Dropped.AddUnfit(stream, Id.Type);
                 if (_services.KeyWarnings.TryPass(out var suppressed))
                 {
                     LogNoGrain(_services.Logger, CommitStream.Describe(stream), Id.Type, _binding.KeyKind, suppressed);

@@ -27,6 +27,12 @@ internal sealed class SubscriptionReport(List<SubscriptionState> states, long re
     public SubscriptionReport OnlyUnhealthy(TimeSpan lag) =>
         new(states.FindAll(state => state.Failure is not null || ages.MinAgeOf(state.Pending) > lag), revision, ages);
 
+    /// <summary>Describes some of the subscriptions that fail.</summary>
+    public IEnumerable<string> DescribeFailures(int limit) => states.Where(static state => state.Failure is not null)
+        .DistinctBy(static state => state.Subscription)
+        .Take(limit)
+        .Select(static state => $"{state.Subscription.Grain} fails at revision {state.Pending}: {state.Failure!.LastError}");
+
     /// <summary>Returns the failing subscriptions, and then the others by lag. The caller has resolved the request's limit.</summary>
     public SubscriptionListResponse List(SubscriptionListRequest request, string member)
     {

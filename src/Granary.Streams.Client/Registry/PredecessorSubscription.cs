@@ -18,6 +18,10 @@ internal sealed record PredecessorSubscription(string ServiceId, GrainType Type,
     /// <summary>Whether a marker's or a checkpoint's key is that of a predecessor.</summary>
     public static bool HasKey(string key) => key.Contains($"/{Kind}%3A", StringComparison.Ordinal);
 
+    /// <summary>Returns the namespaces that can continue a predecessor's; none for any other namespace.</summary>
+    public static string[] SuccessorsOf(string name) =>
+        name.Split(':', 2) is [Kind, var prefix] ? [CommitStream.KeysUnder + prefix, CommitStream.PrefixesUnder + prefix] : [];
+
     public PartitionId Partition(int index) => new(Type, $"{Kind}:{Prefix}", index);
 
     public OrleansConfigurationException NeedsPair() => new(

@@ -121,6 +121,9 @@ public sealed class AutoCompactionTests
 
         await clock.Tick(TimeSpan.FromMinutes(5));
         await Compacted(server, 4);
+        Assert.Equal(0, log.CountOf("delete the keys under"));
+        await clock.Tick(TimeSpan.FromMinutes(5));
+        Assert.Equal(checkpoints + "0", compaction.StalledCheckpoint);
         Assert.Equal(1, log.CountOf($"delete the keys under {checkpoints}"));
 
         var incompressible = new byte[512 << 10];
@@ -139,6 +142,7 @@ public sealed class AutoCompactionTests
         await server.Kv.DeleteRangeAsync(new() { Key = ByteString.CopyFromUtf8(checkpoints + "0") }, cancellationToken: Cancellation);
         await clock.Tick(TimeSpan.FromMinutes(5));
         await Compacted(server, server.Replica.State.Revision - 1);
+        Assert.Null(compaction.StalledCheckpoint);
         await compaction.StopAsync(Cancellation);
 
         async Task Put(string key, ByteString value) =>
