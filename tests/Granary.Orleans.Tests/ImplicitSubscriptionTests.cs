@@ -164,21 +164,20 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     }
 
     [Fact]
-    public async Task A_subscription_that_covers_grain_state_is_reported_once()
+    public async Task A_grain_that_saves_for_each_change_of_all_states_does_not_trigger_itself()
     {
-        const string Warning = "overlaps the grain state";
-        using var log = new RecordedLog();
-        var builder = Builder(servers.Of(Product.Granary));
-        builder.Logging.AddProvider(log);
-        using var silo = builder.Build();
-        await silo.StartAsync(Cancellation);
-        var grains = silo.Services.GetRequiredService<IGrainFactory>();
-        foreach (var (prefix, warnings) in new[] { ("orleans/other/", 0), ("", 1), ("orleans/", 1) })
-        {
-            await grains.GetGrain<IFollowerGrain>(_name).Follow(prefix, fromRevision: int.MaxValue);
-            Assert.Equal(warnings, log.CountOf(Warning));
-        }
+        var server = servers.Of(Product.Granary);
+        await using var client = new GranaryClient(server.Address);
+        using var silo = await Silo(server);
+        var follower = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IFollowerGrain>(_name);
+        var states = $"orleans/{_service}/storage/Default/followed/";
+        await follower.Follow(states, (await client.RangeAsync(states, cancellationToken: Cancellation)).Revision + 1);
 
+        var put = await client.PutAsync($"{states}other", "", cancellationToken: Cancellation);
+
+        var note = $"{put.Revision} {states}other";
+        await Eventually.Holds("the change arrives", async () => (await follower.Notes()).Contains(note), Generous, Cancellation);
+        Assert.Equal([note], await follower.Notes());
         await silo.StopAsync(Cancellation);
     }
 

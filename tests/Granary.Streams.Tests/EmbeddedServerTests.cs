@@ -56,26 +56,21 @@ public sealed class EmbeddedServerTests
     }
 
     [Fact]
-    public async Task A_subscriber_of_its_own_state_causes_a_warning()
+    public async Task A_subscriber_of_all_states_does_not_get_its_own()
     {
         var script = new Script();
         script.OnRun = grain => SiloTest.StreamOf(grain, "orleans/granary/storage/").SubscribeAsync(script.Recorder);
-        using var warnings = new RecordedLog();
-        using var loggers = new LoggerFactory([warnings], new LoggerFilterOptions { MinLevel = LogLevel.Warning });
-        await using var host = await Start(silo =>
-            silo.Services.AddSingleton<Func<string, Script>>(_ => script).AddSingleton(loggers.CreateLogger<SubscriberChecks>()));
+        await using var host = await Start(silo => silo.Services.AddSingleton<Func<string, Script>>(_ => script));
         var cluster = host.Services.GetRequiredService<IClusterClient>();
         var subscriber = cluster.GetGrain<IScriptedGrain>("g");
         await subscriber.Run();
 
         var storage = host.Services.GetRequiredKeyedService<IGrainStorage>("PubSubStore");
-        await storage.WriteStateAsync("s", GrainId.Create("scripted", "other"), new GrainState<string>(""));
         await storage.WriteStateAsync("s", subscriber.GetGrainId(), new GrainState<string>(""));
+        await storage.WriteStateAsync("s", GrainId.Create("scripted", "a/scripted/g"), new GrainState<string>(""));
 
-        await script.Recorder.IsCalled(2);
-        Assert.All(script.Recorder.Entries, static key => Assert.Contains("/s/scripted/", key, StringComparison.Ordinal));
-        var warning = Assert.Single(warnings.Messages, static text => text.Contains("triggers itself forever", StringComparison.Ordinal));
-        Assert.Contains("/s/scripted/g/state", warning, StringComparison.Ordinal);
+        await script.Recorder.IsCalled(1);
+        Assert.Contains("/s/scripted/a/scripted/g/", Assert.Single(script.Recorder.Entries), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -84,7 +84,6 @@ public static class GranaryHostingExtensions
         SubscriberClassCheck.AddTo(builder.Services);
         GranaryStorageServices.AddTo(builder.Services, name, configure);
         builder.Services.ConfigureNamedOptionForLogging<GranaryGrainStorageOptions>(name);
-        builder.Services.TryAddSingleton<StorageOverlapWarning>();
         builder.Services.AddGrainStorage(name, static (services, name) => new GranaryGrainStorage(
             name,
             services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(name),

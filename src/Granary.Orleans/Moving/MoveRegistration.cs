@@ -1,7 +1,6 @@
 using Granary.Grains.Serialization;
 using Granary.Orleans.Registration;
 using Granary.Orleans.Storage;
-using Granary.Orleans.Streams;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans;
@@ -30,7 +29,6 @@ internal static class MoveRegistration
             silo.UseGranaryReminderService();
         }
 
-        services.TryAddSingleton<StorageOverlapWarning>();
         services.AddSingleton<OldStoreUsage>().AddSingleton<IMoveStatus, MoveStatus>();
         services.AddSingleton(static provider => new GranaryMove(provider));
         services.AddSingleton<MoveInStart>().AddSingleton<OldSiloMonitor>();

@@ -1,7 +1,10 @@
 using Granary.Client;
 using Granary.Orleans.Streams;
+using Granary.Streams.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
 using Orleans;
+using Orleans.Configuration;
 
 namespace Granary.Orleans;
 
@@ -16,7 +19,7 @@ public sealed class GranaryStream
     /// <summary>
     /// Delivers every change under the prefix to the grain, starting at a revision: exactly once, in order, and with all changes of a
     /// revision together. The subscription lasts as long as the activation and survives lost connections and server failures. Subscribe in
-    /// <c>OnActivateAsync</c>; a change does not activate the grain.
+    /// <c>OnActivateAsync</c>; a change does not activate the grain. The changes of the grain's own state are left out.
     /// </summary>
     /// <param name="onNext">
     /// Called with each update, between the grain's calls unless the grain is reentrant. If it throws, the same update is retried with a
@@ -35,11 +38,22 @@ public sealed class GranaryStream
         ArgumentNullException.ThrowIfNull(onNext);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(fromRevision);
         var client = _grain.GrainContext.ActivationServices.GetRequiredService<IGranaryClient>();
+        var options = new WatchOptions { StartRevision = fromRevision, ReturnPrevious = true };
         return new GranaryStreamSubscription(
             _grain,
-            ending => client.WatchAsync(_keys, new WatchOptions { StartRevision = fromRevision, ReturnPrevious = true }, ending),
+            ending => WithoutOwnState(client.WatchAsync(_keys, options, ending)),
             onNext,
             onEnd ?? Deactivate);
+    }
+
+    private IAsyncEnumerable<WatchUpdate> WithoutOwnState(IAsyncEnumerable<WatchUpdate> updates)
+    {
+        var context = _grain.GrainContext;
+        var own = new OwnState(context.ActivationServices.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId, context.GrainId);
+        return updates.Where(update => update.Events.Count == 0 || !update.Events.All(IsOwn))
+            .Select(update => update.Events.Any(IsOwn) ? update with { Events = [.. update.Events.Where(one => !IsOwn(one))] } : update);
+
+        bool IsOwn(WatchEvent change) => own.Contains(change.Key.Span);
     }
 
     private Task Deactivate(Exception end)

@@ -1,5 +1,4 @@
 using Granary.Client;
-using Granary.Orleans.Streams;
 using Orleans;
 
 namespace Granary.Orleans;
@@ -23,7 +22,6 @@ public static class GranaryStreamExtensions
     public static GranaryStream GetGranaryStream(this IGrainBase grain, Bytes prefix)
     {
         ArgumentNullException.ThrowIfNull(grain);
-        StorageOverlapWarning.Check(grain.GrainContext.ActivationServices, grain.GrainContext.GrainId.Type, prefix);
         return new GranaryStream(grain, KeyRange.Prefix(prefix));
     }
 }

@@ -39,7 +39,7 @@ internal sealed class CommitHandler
         }
     }
 
-    /// <summary>Passes the first item to the observer, or all commits before the next gap to a batch observer.</summary>
+    /// <summary>Passes the first item to the observer, or all commits before the next gap or empty one to a batch observer.</summary>
     /// <returns>The position after the items that were passed.</returns>
     public async ValueTask<ItemPosition> Handle(ArraySegment<StreamItem> items, DeliverySpans spans, int attempt)
     {
@@ -50,7 +50,7 @@ internal sealed class CommitHandler
             return gap.Next;
         }
 
-        var count = _batch is null ? 1 : items.TakeWhile(static item => item.Commit is not null).Count();
+        var count = _batch is null ? 1 : items.TakeWhile(static item => item.Commit is { Events.Count: > 0 }).Count();
         items = items[..count];
         using var span = spans.Start(items, attempt);
         try

@@ -13,6 +13,9 @@ internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHan
 
     public CommitHandler Handler { get; set; } = handler;
 
+    /// <summary>The keys whose events the handler does not get.</summary>
+    public OwnState? Omitted { get; init; }
+
     public ItemPosition Position { get; set; }
 
     /// <summary>Set when the application unsubscribes or resumes with a token, which it may do in the middle of a batch.</summary>
@@ -24,11 +27,18 @@ internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHan
     /// <summary>Passes the new items of a batch to the handler. Returns false if the consumer is detached.</summary>
     public async ValueTask<bool> Consume(StreamBatch batch, CancellationToken cancellationToken)
     {
-        for (var i = 0; i < batch.Items.Length && !IsDetached; i++)
+        var items = Omitted is null ? batch.Items : Array.ConvertAll(batch.Items, Omitted.Omit);
+        for (var i = 0; i < items.Length && !IsDetached; i++)
         {
-            var item = batch.Items[i];
+            var item = items[i];
             if (!Position.IsBefore(item.Next))
             {
+                continue;
+            }
+
+            if (item.Commit is { Events.Count: 0 })
+            {
+                Position = item.Next;
                 continue;
             }
 
@@ -42,7 +52,7 @@ internal sealed partial class Consumer(GrainId grain, StreamId stream, CommitHan
                     + "Pass one that reads the keys again to SubscribeAsync.");
             }
 
-            var next = await Handler.Handle(new ArraySegment<StreamItem>(batch.Items)[i..], new DeliverySpans(grain, stream), attempt);
+            var next = await Handler.Handle(new ArraySegment<StreamItem>(items)[i..], new DeliverySpans(grain, stream), attempt);
 
             // The error handler may have resumed with a token, or unsubscribed.
             if (item.Commit is null && !IsDetached && gaps is not null && await gaps.Close(stream, item, Handler) is { } repair)

@@ -1,6 +1,8 @@
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Runtime;
 using Orleans.Streams;
 using Orleans.Streams.Core;
@@ -16,6 +18,7 @@ internal sealed class GrainSubscriber(
     SubscriberChecks checks,
     HandlerFailures failures,
     GapRepair gaps,
+    IOptions<ClusterOptions> cluster,
     ILogger<GrainSubscriber> logger) : ISubscriber, IDeliveryExtension
 {
     // The epoch of a subscription while it is being written. Every batch is outdated by comparison.
@@ -63,7 +66,8 @@ internal sealed class GrainSubscriber(
 
         if (id == ImplicitId(stream))
         {
-            var consumer = new Consumer(_grain.GrainId, stream, handler, logger, gaps) { Position = new ItemPosition(from ?? 0) };
+            var consumer = NewConsumer(stream, handler);
+            consumer.Position = new ItemPosition(from ?? 0);
             Replace(id, new Attachment(consumer) { OwnersSinceToken = from is null ? null : [] });
             return true;
         }
@@ -167,7 +171,6 @@ internal sealed class GrainSubscriber(
 
     private async ValueTask<DeliveryResult> Consume(Consumer consumer, StreamBatch batch, CancellationToken cancellationToken)
     {
-        checks.CheckOwnState(_grain.GrainId, batch);
         try
         {
             return await consumer.Consume(batch, cancellationToken) ? DeliveryResult.Acknowledged : DeliveryResult.Retry;
@@ -200,7 +203,7 @@ internal sealed class GrainSubscriber(
     private async Task<bool> StartEpoch(Subscription subscription, CommitHandler handler, Func<Task<long?>> request)
     {
         // Attached first, because a reentrant grain can receive the epoch's first batch before the registry's response.
-        var attachment = new Attachment(new Consumer(_grain.GrainId, subscription.Stream, handler, logger, gaps)) { Epoch = Unwritten };
+        var attachment = new Attachment(NewConsumer(subscription.Stream, handler)) { Epoch = Unwritten };
         var previous = Replace(subscription.Id, attachment);
         try
         {
@@ -231,6 +234,12 @@ internal sealed class GrainSubscriber(
 
         return previous;
     }
+
+    // A grain that subscribes to exactly the key of its state means to get it.
+    private Consumer NewConsumer(StreamId stream, CommitHandler handler) => new(_grain.GrainId, stream, handler, logger, gaps)
+    {
+        Omitted = CommitStream.IsOfPrefix(stream) ? OwnState.Under(stream.Key.Span, cluster.Value.ServiceId, _grain.GrainId) : null,
+    };
 
     private Subscription Describe(StreamId stream, Guid id) => new(id, _grain.GrainId, stream);
 

@@ -1,7 +1,4 @@
 using System.Collections.Concurrent;
-using System.Text;
-using Granary.Mvcc.Keys;
-using Granary.Streams.Reading;
 using Microsoft.Extensions.Logging;
 using Orleans.Concurrency;
 using Orleans.Runtime;
@@ -16,7 +13,6 @@ internal sealed partial class SubscriberChecks(ILogger<SubscriberChecks> logger)
         "Each event reaches only one worker on one silo. For a cache on every silo, use GetGranaryStream from Granary.Orleans.";
 
     private readonly ConcurrentDictionary<GrainType, bool> _workers = new();
-    private readonly ConcurrentDictionary<GrainType, bool> _loops = new();
 
     /// <summary>Applies Orleans' rules for stateless workers.</summary>
     /// <exception cref="InvalidOperationException">The grain is a stateless worker, and cannot have this subscription.</exception>
@@ -41,33 +37,6 @@ internal sealed partial class SubscriberChecks(ILogger<SubscriberChecks> logger)
         }
     }
 
-    /// <summary>Warns if a batch has a change of the key in which Granary's grain storage keeps the subscriber's own state.</summary>
-    public void CheckOwnState(GrainId grain, StreamBatch batch)
-    {
-        foreach (var item in batch.Items)
-        {
-            var events = item.Commit?.Events ?? [];
-            for (var i = 0; i < events.Count; i++)
-            {
-                var key = events[i].Kv.Key;
-                if (IsStateOf(grain, key.Span) && _loops.TryAdd(grain.Type, true))
-                {
-                    LogOwnState(logger, grain, KeyText.Quoted(key));
-                }
-            }
-        }
-    }
-
-    private static bool IsStateOf(GrainId grain, ReadOnlySpan<byte> key) =>
-        key.StartsWith("orleans/"u8) && key.EndsWith(Encoding.UTF8.GetBytes($"/{grain}/state"));
-
     [LoggerMessage(1, LogLevel.Warning, "The stateless worker {GrainClass} subscribes to a stream. " + WorkerAdvice)]
     private static partial void LogWorker(ILogger logger, Type grainClass);
-
-    [LoggerMessage(
-        2,
-        LogLevel.Warning,
-        "{Grain} receives the changes of its own state, {Key}. If it saves its state for each event, it triggers itself forever. "
-        + "Subscribe to a longer prefix, or ignore the keys under orleans/.")]
-    private static partial void LogOwnState(ILogger logger, GrainId grain, string key);
 }
