@@ -37,11 +37,22 @@ internal static class ServerResource
             .WithOrleansProviderType(OrleansProviderType);
     }
 
-    /// <summary>The parts of the address, which a referencing resource receives as variables such as <c>NAME_HOST</c>.</summary>
-    public static IEnumerable<KeyValuePair<string, ReferenceExpression>> ConnectionProperties(IGranaryResource resource) =>
-    [
-        new("Host", ReferenceExpression.Create($"{resource.PrimaryEndpoint.Property(EndpointProperty.Host)}")),
-        new("Port", ReferenceExpression.Create($"{resource.PrimaryEndpoint.Property(EndpointProperty.Port)}")),
-        new("Uri", resource.ConnectionStringExpression),
-    ];
+    /// <summary>The address and the services, which a referencing resource receives as variables such as <c>NAME_HOST</c>.</summary>
+    public static IEnumerable<KeyValuePair<string, ReferenceExpression>> ConnectionProperties(IGranaryResource resource)
+    {
+        yield return new("Host", ReferenceExpression.Create($"{resource.PrimaryEndpoint.Property(EndpointProperty.Host)}"));
+        yield return new("Port", ReferenceExpression.Create($"{resource.PrimaryEndpoint.Property(EndpointProperty.Port)}"));
+        yield return new("Uri", resource.ConnectionStringExpression);
+
+        // In a store that starts empty, no service can have state under an earlier ID.
+        var isDurable = resource is GranaryResource { DataDirectory: not null } || resource.HasAnnotationOfType<ContainerMountAnnotation>();
+        var services = isDurable ? string.Join(',', resource.Annotations.OfType<SharingServices>().SelectMany(static one => one.Ids)) : "*";
+        if (services.Length > 0)
+        {
+            yield return new("Services", ReferenceExpression.Create($"{services}"));
+        }
+    }
+
+    /// <summary>The IDs of Orleans services that share the server.</summary>
+    public sealed record SharingServices(string[] Ids) : IResourceAnnotation;
 }

@@ -71,6 +71,27 @@ public sealed class ModelTests
     }
 
     [Theory]
+    [InlineData(false, false, "*")]
+    [InlineData(true, false, null)]
+    [InlineData(true, true, "shop,billing")]
+    public async Task A_reference_names_the_services_that_may_share_the_store(bool isDurable, bool isListed, string? expected)
+    {
+        var store = Allocate(_builder.AddGranary("granary"), 4001);
+        var consumer = Consumer().WithReference(store);
+        if (isDurable)
+        {
+            store.WithDataDirectory();
+        }
+
+        if (isListed)
+        {
+            store.WithServices("shop", "billing");
+        }
+
+        Assert.Equal(expected, (await Variables(consumer)).GetValueOrDefault("GRANARY_SERVICES"));
+    }
+
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Orleans_selects_the_granary_providers(bool isContainer)

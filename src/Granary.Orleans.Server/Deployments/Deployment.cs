@@ -12,6 +12,9 @@ namespace Granary.Orleans.Server.Deployments;
 internal sealed class Deployment : IDisposable
 {
     private const string ConnectionName = "granary";
+
+    // Aspire passes the properties of a connection in such variables.
+    private const string AspireServices = "GRANARY_SERVICES";
     private const string AnyPort = "http://127.0.0.1:0";
 
     // The memory of the process is the application's. The system's page cache serves what does not fit.
@@ -23,6 +26,7 @@ internal sealed class Deployment : IDisposable
     private static readonly string[] Tools = ["Microsoft.Extensions.ApiDescription.Tool", "Swashbuckle.AspNetCore.Cli", "NSwag.Commands"];
 
     private readonly string[] _confirmations = [];
+    private readonly string[] _services = [];
     private readonly string[] _ignoredDirectories = [];
 
     /// <exception cref="OrleansConfigurationException">A setting is wrong. The message names it.</exception>
@@ -49,6 +53,7 @@ internal sealed class Deployment : IDisposable
         var isEmbedded = ownsClient && Remote is null;
         IgnoredSettings = [.. isEmbedded ? SettingsSection.ServerVariables(configuration) : SettingsSection.Keys(configuration)];
         _confirmations = SettingsSection.ListOf(configuration, EmptyStart.Setting);
+        _services = [.. new[] { EmptyStart.ServicesSetting, AspireServices }.SelectMany(key => SettingsSection.ListOf(configuration, key))];
         _ignoredDirectories = isEmbedded ? [] : [.. SettingsSection.DataDirectories(configuration, contentRoot)];
         if (isEmbedded)
         {
@@ -125,6 +130,10 @@ internal sealed class Deployment : IDisposable
 
     /// <summary>Returns why the application must not start empty, or null.</summary>
     public string? RefusalOf(EmptyStart start) => start.Refusal(_confirmations, DateOnly.FromDateTime(DateTime.UtcNow));
+
+    /// <summary>Whether the settings say that two services share the store, so that one is not an earlier name of the other.</summary>
+    public bool AreNeighbors(string service, string other) =>
+        _services.Contains("*") || (_services.Contains(service) && _services.Contains(other));
 
     /// <summary>Returns the directories with a store that a connection string or a database has replaced.</summary>
     public List<string> ReplacedDirectories() =>

@@ -13,6 +13,9 @@ internal sealed record EmptyStart(string Subject)
 {
     public const string Setting = "Granary:ConfirmEmptyStart";
 
+    /// <summary>Lists the services that share a store, or has <c>*</c> for any.</summary>
+    public const string ServicesSetting = "Granary:Services";
+
     /// <summary>Why the data directory will not outlast a deployment; null if it will, or if none is created.</summary>
     public string? ShortLived { get; init; }
 
@@ -76,7 +79,7 @@ internal sealed record EmptyStart(string Subject)
         if (OtherServices.Count > 0)
         {
             yield return $"The store has state for \"{string.Join("\", \"", OtherServices)}\": if that is this application's, " +
-                "set Orleans:ServiceId to that name.";
+                $"set Orleans:ServiceId to that name. If they share the store, list all their IDs and this one in {ServicesSetting}.";
         }
     }
 

@@ -15,7 +15,7 @@ internal static partial class SettingsSection
         Flags.Effective.ToDictionary(static flag => Bare(flag.Name), StringComparer.OrdinalIgnoreCase);
 
     // The section's settings that belong to the application, and not to its server.
-    private static readonly string[] OwnSettings = [EmptyStart.Setting, Rehearsal.Setting, Exposure.Setting];
+    private static readonly string[] OwnSettings = [EmptyStart.Setting, EmptyStart.ServicesSetting, Rehearsal.Setting, Exposure.Setting];
 
     /// <summary>Returns the flags that have a value. Relative paths start at the content root.</summary>
     /// <exception cref="OrleansConfigurationException">A setting is unknown, or has no simple value.</exception>

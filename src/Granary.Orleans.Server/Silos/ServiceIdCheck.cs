@@ -52,7 +52,7 @@ internal sealed class ServiceIdCheck(
 
     private ValueTask<List<string>> FindServices(CancellationToken cancellationToken) => StoredServices
         .Ids(keys => FirstKeyIn(keys, cancellationToken))
-        .Where(async (service, token) => service != Own && await HasState(service, token))
+        .Where(async (service, token) => service != Own && !deployment.AreNeighbors(Own, service) && await HasState(service, token))
         .Take(MaxNamedServices)
         .ToListAsync(cancellationToken);
 

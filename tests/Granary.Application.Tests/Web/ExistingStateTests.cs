@@ -112,6 +112,22 @@ public sealed class ExistingStateTests : WebTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Listed_services_share_a_store_and_a_renamed_one_is_still_refused()
+    {
+        const string Listed = "Granary:Services=shop,billing";
+        await using var store = await TestSupport.Server.Start(Product.Granary, Cancellation);
+        var connection = $"ConnectionStrings:granary={store.Address}";
+        await AddOnce(connection, Listed, "Orleans:ServiceId=billing");
+
+        Assert.Equal(1, await AddOnce(connection, Listed, "Orleans:ServiceId=shop"));
+
+        await Refusal("Granary:Services", connection, Listed, "Orleans:ServiceId=market");
+        await Refusal("has state for \"shop\":", connection, "Granary:Services=market,billing", "Orleans:ServiceId=market");
+        Assert.Equal(1, await AddOnce(connection, "GRANARY_SERVICES=*", "Orleans:ServiceId=market"));
+    }
+
+    [Fact]
     public async Task A_single_instance_with_only_a_directory_warns_in_production_unless_it_names_its_engine()
     {
         await AddOnce("Granary:DataDir=data", "Granary:Engine=embedded");
