@@ -33,7 +33,7 @@ public sealed class ScheduledItemsTests(Browser browser) : ConsoleTest(browser)
         await scheduler.ScheduleAsync(stream, "later", inTokyo.AddDays(3.5), "follow/up", Cancellation);
         await scheduler.ScheduleAsync(stream, "sooner", DateTimeOffset.UtcNow.AddHours(1), cancellationToken: Cancellation);
 
-        // Two concurrent replacements of an item can leave the key of its earlier time behind.
+        // An earlier release can leave the key of an item's earlier time behind.
         var times = await Client.RangeAsync(KeyRange.Prefix("orleans/post/due/times/"), cancellationToken: Cancellation);
         await Put((Regex.Replace($"{times.KeyValues[^1].Key}", @"/d\d{4}", "/d2999"), ""));
         var page = await Open("#/application", Laptop);

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Granary.Client;
 using Granary.Orleans.Batching;
+using Granary.Orleans.Expiry;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
 using Orleans.Runtime;
@@ -15,7 +16,7 @@ namespace Granary.Orleans.Activations;
 /// </remarks>
 internal sealed class IndexWriter(
     IGranaryClient client, IndexKeys keys, IndexEntries entries, IndexReader reader, IndexDefinitions definitions, StateContents contents,
-    StoredStates states, StateFollower follower)
+    StoredStates states, StateFollower follower, ExpiredStates expired)
 {
     /// <summary>Each further attempt needs a unique value to have been released, or another definition to have given one out.</summary>
     public const int MaxAttempts = 10;
@@ -98,9 +99,9 @@ internal sealed class IndexWriter(
 
         foreach (var claim in update.Claims)
         {
-            if (await entries.FindOtherHolder(claim.Index, claim.Encoded, update.Write.Key, cancellationToken) is { } holder)
+            if (await expired.FindLiveHolder(claim.Index, claim.Encoded, update.Write.Key, cancellationToken) is { } holder)
             {
-                throw new UniqueIndexException(claim.Index, claim.Value, holder);
+                throw new UniqueIndexException(claim.Index, claim.Value, states.Parse(holder)!.Grain);
             }
         }
 
@@ -161,6 +162,7 @@ internal sealed class IndexWriter(
         var read = await reader.ReadSuspects(claim.Index, claim.Encoded, isRejected ? own : default(Bytes?), cancellationToken);
         foreach (var key in read.Suspects.Select(entry => keys.Parse(claim.Index, entry).State).Where(key => key != own))
         {
+            await expired.ClearIfExpired(claim.Index.StateType, key, cancellationToken);
             var state = await entries.ReadValues(claim.Index, key, cancellationToken);
             if (state.IsUnreadable || state.Values.ContainsKey(claim.Encoded))
             {

@@ -30,17 +30,21 @@ internal sealed class StagedItems
     public double Fullness =>
         Math.Max((double)_bytes / MaxBytes, Math.Max((double)_streams.Count / MaxStreams, (double)_scheduled.Count / MaxScheduled));
 
-    /// <summary>Returns the write of some items, when their streams have room.</summary>
-    public static async Task<StoreWrite?> Prepare(List<StagedItem> items, CancellationToken cancellationToken)
+    /// <summary>Returns the write of some items when their streams have room, and what must follow it.</summary>
+    public static async Task<ScheduleWrite> Prepare(List<StagedItem> items, CancellationToken cancellationToken)
     {
-        var entries = items.Where(static item => item.Change is null).GroupBy(static item => (item.Queues, item.Stream)).Select(stream =>
-            stream.Key.Queues.WriterOf(stream.Key.Stream)
-                .Prepare(stream.Key.Stream, [.. stream.Select(static item => item.Message!)], cancellationToken));
+        var entries = Task.WhenAll(items.Where(static item => item.Change is null).GroupBy(static item => (item.Queues, item.Stream))
+            .Select(stream => stream.Key.Queues.WriterOf(stream.Key.Stream)
+                .Prepare(stream.Key.Stream, [.. stream.Select(static item => item.Message!)], cancellationToken)));
 
         // The last change of an ID wins.
-        var changes = items.Where(static item => item.Change is not null).Reverse().DistinctBy(static item => item.Change!.Key)
-            .Select(item => item.Queues.Scheduled.Prepare(item.Change!, cancellationToken));
-        return StoreWrite.Combine(await Task.WhenAll(entries.Concat(changes)));
+        var changes = Task.WhenAll(items.Index().Where(static one => one.Item.Change is not null).Reverse()
+            .DistinctBy(static one => one.Item.Change!.Key)
+            .Select(one => one.Item.Queues.Scheduled.Prepare(one.Item.Change!, one.Index, cancellationToken)));
+        await Task.WhenAll(entries, changes);
+        var scheduled = await changes;
+        var write = StoreWrite.Combine([.. await entries, .. scheduled.Select(static change => change.Write)])!;
+        return new ScheduleWrite(write, revision => Task.WhenAll(scheduled.Select(change => change.Complete(revision))));
     }
 
     /// <summary>A state has lost its unsaved changes. Its items go with them, and any item that has no state yet may be one.</summary>

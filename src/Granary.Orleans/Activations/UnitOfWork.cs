@@ -149,7 +149,7 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
 
         var entries = indexed is null ? null : await silo.Indexes.Prepare(state, etag, indexed, isClear, cancellationToken);
         var published = items is [] ? null : await StagedItems.Prepare(items, cancellationToken);
-        var parts = StoreWrite.Combine(part, entries?.Write, published, Txn?.Acknowledgement);
+        var parts = StoreWrite.Combine(part, entries?.Write, published?.Write, Txn?.Acknowledgement);
 
         long? revision = null;
         for (var attempt = 1; revision is null; attempt++)
@@ -168,7 +168,7 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
                 }
 
                 entries = await silo.Indexes.Prepare(state, etag, indexed!, isClear, cancellationToken);
-                parts = StoreWrite.Combine(part, entries.Write, published, Txn?.Acknowledgement);
+                parts = StoreWrite.Combine(part, entries.Write, published?.Write, Txn?.Acknowledgement);
             }
             catch (Exception unknown) when (isClear && etag is null && items.Count > 0 && MayHaveHappened(unknown))
             {
@@ -191,6 +191,7 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         _unsaved?.Remove(key);
         Txn?.IsStored = true;
         SetExpiry(state, expiresAt);
+        await (published?.Complete(revision.Value) ?? Task.CompletedTask);
 
         static bool MayHaveHappened(Exception error) => error is GranaryException { MayHaveHappened: true } or OperationCanceledException;
     }

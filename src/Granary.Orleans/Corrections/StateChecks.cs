@@ -1,6 +1,7 @@
 using System.Reflection;
 using Granary.Client;
 using Granary.Orleans.Grains;
+using Granary.Orleans.Expiry;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
@@ -119,7 +120,7 @@ internal sealed partial class StateChecks(
         // The holder is not named, because the console's user may lack the permission to read it.
         foreach (var (index, value) in unique)
         {
-            if (await services.GetRequiredService<IndexEntries>().FindOtherHolder(index, value, key, cancellationToken) is not null)
+            if (await services.GetRequiredService<ExpiredStates>().FindLiveHolder(index, value, key, cancellationToken) is not null)
             {
                 return $"The unique {index} has this value already. Search the index for the other state, and change one of them.";
             }

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text;
 using System.Threading.Channels;
 using Granary.Client;
 using Granary.Platform;
@@ -7,45 +6,48 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Orleans.Due;
 
-/// <summary>Takes the keys of one <see cref="IDueKeys"/> when they are due. It holds one page of them, however many there are.</summary>
+/// <summary>Passes the keys of one <see cref="IDueKeys"/> on when they are due. It holds none that is not.</summary>
 /// <remarks>
 /// <para>
-/// Every silo follows the keys with a cursor, and the cluster's newest silo takes them. The cursor passes a key that cannot be taken,
-/// and never returns over the deleted ones, which a store must skip until they are compacted. A watch reports new keys behind it.
+/// Invariant: a key is passed on together with or after each earlier key that was stored before it, unless that one is gone.
 /// </para>
 /// <para>
-/// While any key is overdue, each silo also sweeps: if the earliest one has stayed for a second, it takes all that are due. That retries
+/// The cluster's newest silo reads the keys with a cursor. That never returns over the deleted ones, which a store must skip until they
+/// are compacted. A watch has the new keys before the cursor, and the time of those after it. The cursor starts again from the first key
+/// when the silo becomes the newest, and when the clock is set back.
+/// </para>
+/// <para>
+/// While any key is overdue, each silo also sweeps: if the earliest ones have stayed for a second, it takes all that are due. That retries
 /// failures, and covers a newest silo that is dead or lacks these keys' definition. So no lock is needed.
 /// </para>
 /// </remarks>
 internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, TimeProvider time, Func<bool> isNewestSilo, ILogger logger)
 {
-    private static readonly RangeOptions Page = new() { Limit = 512, KeysOnly = true, OmitsCount = true };
+    private static readonly RangeOptions Page = new() { Limit = 4096, OmitsCount = true };
+    private static readonly RangeOptions Sample = new() { Limit = 512, KeysOnly = true, OmitsCount = true };
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxSweepPause = TimeSpan.FromSeconds(30);
 
     // etcd counts all keys of a range, so a read looks only a little ahead. It looks further while it finds nothing.
     private static readonly TimeSpan MaxLookAhead = TimeSpan.FromHours(1);
 
-    private readonly Channel<bool> _newKeys = NewSignal();
-    private readonly Channel<bool> _dueKeys = NewSignal();
+    private readonly Channel<bool> _dueKeys = NewKeys.NewSignal();
     private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
-    private readonly Lock _gate = new();
-    private Bytes _readEnd;
 
-    // The earliest new key in the range that has been read.
-    private Bytes? _earliestNew;
+    // What a key's taker has begun outlasts a restart of the cursor.
+    private CancellationToken _stopping;
 
     private DateTime Now => time.GetUtcNow().UtcDateTime;
 
     /// <summary>Ends when it is canceled.</summary>
-    public Task Run(CancellationToken cancellationToken) =>
-        Task.WhenAll(Repeat(Follow, cancellationToken), Repeat(Sweep, cancellationToken));
+    public Task Run(CancellationToken cancellationToken)
+    {
+        _stopping = cancellationToken;
+        return Task.WhenAll(Repeat(Follow, cancellationToken), Repeat(Sweep, cancellationToken));
+    }
 
     [LoggerMessage(1, LogLevel.Warning, "Some of the {Keys} are overdue; retrying: {Reason}")]
-    private static partial void LogFailed(ILogger logger, string keys, string reason);
-
-    private static Channel<bool> NewSignal() =>
-        Channel.CreateBounded<bool>(new BoundedChannelOptions(capacity: 1) { FullMode = BoundedChannelFullMode.DropWrite });
+    internal static partial void LogFailed(ILogger logger, string keys, string reason);
 
     private async Task Repeat(Func<CancellationToken, Task> work, CancellationToken cancellationToken)
     {
@@ -54,6 +56,10 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             try
             {
                 await work(cancellationToken);
+            }
+            catch (CompactedException)
+            {
+                // The next attempt has a newer revision.
             }
             catch (Exception exception)
             {
@@ -67,112 +73,59 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
     private async Task Follow(CancellationToken cancellationToken)
     {
         var prefix = keys.Prefix;
-        var revision = (await client.RangeAsync(prefix, cancellationToken: cancellationToken)).Revision;
-        lock (_gate)
-        {
-            _earliestNew = null;
-        }
-
+        var added = new NewKeys(prefix, (await client.RangeAsync(prefix, cancellationToken: cancellationToken)).Revision);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task[] parts = [Watch(prefix, revision + 1, ending.Token), Advance(prefix, ending.Token)];
+        Task[] parts = [added.Watch(client, ending.Token), Advance(prefix, added, ending.Token)];
         var ended = await Task.WhenAny(parts);
         await ending.CancelAsync();
         await Task.WhenAll(parts).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await (ended.Exception?.InnerException is CompactedException ? Task.CompletedTask : ended);
+        await ended;
     }
 
-    private async Task Watch(Bytes prefix, long revision, CancellationToken cancellationToken)
+    private async Task Advance(Bytes prefix, NewKeys added, CancellationToken cancellationToken)
     {
-        var options = new WatchOptions { StartRevision = revision, ExcludeDeletions = true };
-        await foreach (var update in client.WatchAsync(KeyRange.Prefix(prefix), options, cancellationToken))
-        {
-            lock (_gate)
-            {
-                foreach (var key in update.Events.Select(static change => change.KeyValue.Key).Where(key => key < _readEnd))
-                {
-                    _earliestNew = _earliestNew < key ? _earliestNew : key;
-                    _newKeys.Writer.TryWrite(true);
-                }
-            }
-        }
-    }
-
-    private async Task Advance(Bytes prefix, CancellationToken cancellationToken)
-    {
+        var isTaker = isNewestSilo();
         var cursor = prefix;
         var lookAhead = Second;
-        var readUntil = DateTime.MinValue;
-        Queue<Bytes> page = [];
-        while (keys.Prefix == prefix)
+        var previous = DateTime.MinValue;
+        for (var now = Now; now >= previous && keys.Prefix == prefix && isNewestSilo() == isTaker; (previous, now) = (now, Now))
         {
-            if (_newKeys.Reader.TryRead(out _) || (page.Count == 0 && Now >= readUntil))
+            if (added.NextTime is var next && next > now)
             {
-                readUntil = Now + lookAhead;
-                var range = BeginRead(cursor, KeyAfter(prefix, readUntil));
-                var read = await client.RangeAsync(range, Page, cancellationToken);
-                cursor = range.Key;
-                page = new Queue<Bytes>(read.KeyValues.Select(static one => one.Key));
-                readUntil = read.HasMore ? DateTime.MinValue : readUntil;
-                lookAhead = page.Count > 0 ? Second : TimeSpan.FromTicks(Math.Min(2 * lookAhead.Ticks, MaxLookAhead.Ticks));
-            }
-
-            List<Bytes> due = [];
-            for (var now = Now; page.TryPeek(out var key) && TimeOf(prefix, key) <= now;)
-            {
-                due.Add(page.Dequeue());
-            }
-
-            if (due.Count == 0)
-            {
-                await Wait(page.TryPeek(out var next) ? TimeOf(prefix, next) : readUntil, cancellationToken);
+                await Wait(added, next - now, cancellationToken);
                 continue;
             }
 
+            var end = TimeText.KeyAfter(prefix, now);
+            added.BeginRead(end);
+            var ahead = KeyRange.Between(end, TimeText.KeyAfter(prefix, now + lookAhead));
+            var upcoming = client.RangeAsync(ahead, Sample with { Limit = 1 }, cancellationToken);
+            var due = KeyRange.Between(cursor, end > cursor ? end : cursor.Successor());
+            await Task.WhenAll(upcoming, isTaker ? TakeAll(due, added, cancellationToken) : added.TakeLate(put: 0, cancellationToken));
             _dueKeys.Writer.TryWrite(true);
-            if (isNewestSilo())
-            {
-                await TryTake(due, cancellationToken);
-                cursor = due[^1].Successor();
-            }
-            else
-            {
-                cursor = KeyAfter(prefix, Now);
-                page.Clear();
-                readUntil = DateTime.MinValue;
-                await Task.Delay(Second, cancellationToken);
-            }
-        }
-    }
+            cursor = end;
 
-    // From now on, the watch reports each new key that the read may miss.
-    private KeyRange BeginRead(Bytes cursor, Bytes end)
-    {
-        lock (_gate)
-        {
-            var from = _earliestNew < cursor ? _earliestNew.Value : cursor;
-            _earliestNew = null;
-
-            // The clock can have been set back.
-            _readEnd = end > from ? end : from.Successor();
-            return KeyRange.Between(from, _readEnd);
+            var first = (await upcoming).KeyValues.SingleOrDefault();
+            added.Expect(first is not null && TimeText.Parse(prefix, first.Key) is var at && at > now ? at : now + lookAhead);
+            lookAhead = first is not null ? Second : TimeSpan.FromTicks(Math.Min(2 * lookAhead.Ticks, MaxLookAhead.Ticks));
+            await Task.Delay(isTaker ? TimeSpan.Zero : Second, cancellationToken);
         }
     }
 
     // It returns after a second at most, because a timer does not notice when the clock is set.
-    private async Task Wait(DateTime until, CancellationToken cancellationToken)
+    private async Task Wait(NewKeys added, TimeSpan left, CancellationToken cancellationToken)
     {
-        var left = TimeSpan.FromMilliseconds(Math.Ceiling(Math.Clamp((until - Now).TotalMilliseconds, 0, MaxLookAhead.TotalMilliseconds)));
-        using var due = new CancellationTokenSource(left, time);
+        var milliseconds = Math.Ceiling(Math.Min(left.TotalMilliseconds, MaxLookAhead.TotalMilliseconds));
+        using var due = new CancellationTokenSource(TimeSpan.FromMilliseconds(milliseconds), time);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(due.Token, cancellationToken);
         ended.CancelAfter(Second);
-        await ((Task)_newKeys.Reader.WaitToReadAsync(ended.Token).AsTask())
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        await added.WaitForChange(ended.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         cancellationToken.ThrowIfCancellationRequested();
     }
 
     private async Task Sweep(CancellationToken cancellationToken)
     {
-        Bytes? previous = null;
+        Bytes[] previous = [];
         var pause = Second;
         while (true)
         {
@@ -180,36 +133,58 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             var startedAt = Stopwatch.GetTimestamp();
             _dueKeys.Reader.TryRead(out _);
             var prefix = keys.Prefix;
-            var overdue = KeyRange.Between(prefix, KeyAfter(prefix, Now));
-            var earliest = (await client.RangeAsync(overdue, Page with { Limit = 1 }, cancellationToken)).KeyValues.SingleOrDefault()?.Key;
-            if (earliest is { } stuck && stuck == previous)
+            var overdue = KeyRange.Between(prefix, TimeText.KeyAfter(prefix, Now));
+            var sample = (await client.RangeAsync(overdue, Sample, cancellationToken)).KeyValues.Select(static one => one.Key).ToList();
+
+            // Keys with the same time are not taken in the order of the store, so the first alone shows no progress.
+            Bytes[] earliest = [.. sample.TakeWhile(key => TimeText.Parse(prefix, key) == TimeText.Parse(prefix, sample[0]))];
+            if (earliest is not [] && earliest.SequenceEqual(previous))
             {
-                await TakeAll(KeyRange.Between(stuck, overdue.End), cancellationToken);
+                await TakeAll(overdue, added: null, cancellationToken);
             }
 
             previous = earliest;
-            pause = Second + Stopwatch.GetElapsedTime(startedAt);
-            if (earliest is null)
+            pause = Second + TimeSpan.FromTicks(Math.Min(10 * Stopwatch.GetElapsedTime(startedAt).Ticks, MaxSweepPause.Ticks));
+            if (earliest is [])
             {
                 await _dueKeys.Reader.WaitToReadAsync(cancellationToken);
+                pause = Second;
             }
         }
     }
 
-    private async Task TakeAll(KeyRange rest, CancellationToken cancellationToken)
+    // All pages are of one revision, or a later one could have a key without its producer's previous one.
+    private async Task TakeAll(KeyRange rest, NewKeys? added, CancellationToken cancellationToken)
     {
-        while (await client.RangeAsync(rest, Page, cancellationToken) is { KeyValues: [.., var last] page })
+        List<KeyValue> read = [];
+        for (var options = Page; ;)
         {
-            await TryTake([.. page.Select(static one => one.Key)], cancellationToken);
-            rest = KeyRange.Between(last.Key.Successor(), rest.End);
+            var page = await client.RangeAsync(rest, options, cancellationToken);
+            read.AddRange(page.KeyValues);
+            if (added is not null)
+            {
+                var revision = page.KeyValues.Select(static one => one.ModRevision).DefaultIfEmpty().Max();
+                read.AddRange(await added.TakeLate(revision, cancellationToken));
+            }
+
+            var end = page.HasMore ? keys.GroupOf(page.KeyValues[^1].Key) : rest.End;
+            await TryTake([.. read.Where(one => one.Key < end).DistinctBy(static one => one.Key)], cancellationToken);
+            if (!page.HasMore)
+            {
+                return;
+            }
+
+            read.RemoveAll(one => one.Key < end);
+            rest = KeyRange.Between(page.KeyValues[^1].Key.Successor(), rest.End);
+            options = options.Revision > 0 ? options : options with { Revision = page.Revision };
         }
     }
 
-    private async Task TryTake(List<Bytes> due, CancellationToken cancellationToken)
+    private async Task TryTake(List<KeyValue> due, CancellationToken cancellationToken)
     {
         try
         {
-            await keys.Take(due, cancellationToken);
+            await (due is [] ? Task.CompletedTask : keys.Take(due, _stopping));
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
@@ -224,9 +199,4 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             LogFailed(logger, keys.Description, failure.Message);
         }
     }
-
-    private static DateTime TimeOf(Bytes prefix, Bytes key) => TimeText.Parse(key.Span[prefix.Length..]);
-
-    private static Bytes KeyAfter(Bytes prefix, DateTime until) =>
-        KeyRange.Prefix((byte[])[.. prefix.Span, .. Encoding.UTF8.GetBytes(TimeText.Of(until))]).End;
 }

@@ -15,11 +15,13 @@ internal sealed class DueReaders(IServiceProvider services) : ILifecycleParticip
 
     public static void Add(IServiceCollection services, Func<IServiceProvider, IDueKeys> keys)
     {
+        ClockPoll.AddTo(services);
         services.AddSingleton(keys);
         services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, DueReaders>());
     }
 
-    public static TimeProvider ClockOf(IServiceProvider services) => services.GetService<TimeProvider>() ?? TimeProvider.System;
+    /// <summary>A silo without queues and expiries has nothing that falls due, and no clock for it.</summary>
+    public static TimeProvider ClockOf(IServiceProvider services) => services.GetService<ClusterClock>() ?? TimeProvider.System;
 
     public void Participate(ISiloLifecycle observer) => observer.Subscribe(nameof(DueReaders), ServiceLifecycleStage.Active, Start, Stop);
 

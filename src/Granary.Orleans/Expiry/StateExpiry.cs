@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Granary.Orleans.Indexes;
 
 namespace Granary.Orleans.Expiry;
@@ -24,9 +23,11 @@ internal sealed record StateExpiry(StateIndex Index)
             {
                 return Checked(expiresAt(state));
             }
-            catch (ArgumentOutOfRangeException exception) when (IsOverflow(exception))
+            catch (ArgumentOutOfRangeException exception)
             {
-                return null;
+                // Date arithmetic that leaves the calendar cannot be told from a fault, which would keep the state unnoticed.
+                throw new ArgumentException(
+                    $"{exception.Message} Let the selector return null for a time that is not set, or is never reached.", exception);
             }
         }
     }
@@ -44,11 +45,6 @@ internal sealed record StateExpiry(StateIndex Index)
             return null;
         }
     }
-
-    // Date arithmetic has left the calendar, so the time is either not set or never reached.
-    private static bool IsOverflow(ArgumentOutOfRangeException exception) =>
-        new StackTrace(exception).GetFrames().Select(static frame => frame.GetMethod()?.DeclaringType)
-            .Any(static type => type == typeof(DateTime) || type == typeof(DateTimeOffset));
 
     private static object? Checked<TTime>(TTime time) => time switch
     {

@@ -58,7 +58,7 @@ public static class GranaryIndexExtensions
         ArgumentNullException.ThrowIfNull(silo);
         Add(silo.Services, expiry.Index);
         silo.Services.AddSingleton(expiry).TryAddScoped<ExpiryTimer>();
-        DueReaders.Add(silo.Services, host => ActivatorUtilities.CreateInstance<ExpiringStates>(host, expiry));
+        DueReaders.Add(silo.Services, host => new ExpiringStates(expiry, host.GetRequiredService<ExpiredStates>()));
         return silo;
     }
 
@@ -77,7 +77,7 @@ public static class GranaryIndexExtensions
             services.AddSingleton<StateContents>().AddSingleton<StateFollower>().AddSingleton<IndexEntries>().AddSingleton<IndexReader>();
             services.AddSingleton<IndexDefinitions>().AddSingleton<EntryFollower>().AddSingleton<CoveredStates>();
             services.AddSingleton<IndexWriter>().AddSingleton<IndexMaintenance>().AddSingleton<IndexSources>();
-            services.AddHealthChecks().AddCheck<IndexHealthCheck>(IndexHealthCheck.Name);
+            services.AddSingleton<ExpiredStates>().AddHealthChecks().AddCheck<IndexHealthCheck>(IndexHealthCheck.Name);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider => provider.GetService<StoredStates>() is not null
                 ? provider.GetRequiredService<IndexMaintenance>()
                 : throw new OrleansConfigurationException("An index or expiry needs Granary's grain storage. Call UseGranary()."));

@@ -45,12 +45,12 @@ internal sealed partial class IndexEntries(
         }
     }
 
-    /// <summary>Returns another grain whose state has a value, or null. It removes the outdated entries that it meets.</summary>
+    /// <summary>Returns the key of another state that has a value, or null. It removes the outdated entries that it meets.</summary>
     /// <param name="index">The index.</param>
     /// <param name="value">The encoded value.</param>
     /// <param name="own">The key of the state that does not count.</param>
     /// <param name="cancellationToken">A token that cancels the search.</param>
-    public async Task<GrainId?> FindOtherHolder(StateIndex index, string value, Bytes own, CancellationToken cancellationToken)
+    public async Task<Bytes?> FindOtherHolder(StateIndex index, string value, Bytes own, CancellationToken cancellationToken)
     {
         var listed = await client.RangeAsync(KeyRange.Prefix(index.Folder.Entries(value)), First, cancellationToken);
         foreach (var key in listed.KeyValues.Select(entry => keys.Parse(index, entry.Key).State))
@@ -59,7 +59,7 @@ internal sealed partial class IndexEntries(
             var isHeld = state.Values.ContainsKey(value);
             if (key != own && (isHeld || state.IsUnreadable))
             {
-                return states.Parse(key)!.Grain;
+                return key;
             }
 
             await (isHeld ? Task.CompletedTask : TryRepair(index, key, state, [value], mayExist: true, cancellationToken));

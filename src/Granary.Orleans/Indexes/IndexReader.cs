@@ -31,6 +31,19 @@ internal sealed partial class IndexReader(
     public Task<IndexRead> Read(StateIndex index, KeyRange range, RangeOptions options, CancellationToken cancellationToken) =>
         Read(index, range, options, corrected: null, WaitTime, cancellationToken);
 
+    /// <summary>The same without waiting for the index. Returns null if that may be incomplete.</summary>
+    public async Task<IndexRead?> TryRead(StateIndex index, KeyRange range, RangeOptions options, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await Read(index, range, options, corrected: null, TimeSpan.Zero, cancellationToken);
+        }
+        catch (IndexNotReadyException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>Returns the suspect entries of a unique value, and none of the stored ones.</summary>
     /// <param name="index">The index.</param>
     /// <param name="value">The encoded value.</param>

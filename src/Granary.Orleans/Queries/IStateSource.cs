@@ -24,4 +24,5 @@ internal readonly record struct SourceRead(int Limit, bool WithStates, bool IsDe
 /// <param name="Key">The position in the range.</param>
 /// <param name="Found">The result at that position, if any.</param>
 /// <param name="HasMore">Whether the range may have further keys.</param>
-internal readonly record struct SourceItem<TState>(Bytes Key, FoundState<TState>? Found, bool HasMore);
+/// <param name="StateKey">The key of the result's state, if that is in a store.</param>
+internal readonly record struct SourceItem<TState>(Bytes Key, FoundState<TState>? Found, bool HasMore, Bytes StateKey = default);

@@ -42,7 +42,7 @@ internal sealed class IndexedStates<TState>(IndexSources sources, StateIndex ind
             var result = isMatch && read.WithStates ? (TState)state! : default;
             var found = isMatch ? new FoundState<TState>(address!.Grain, address.StateName, result) : null;
             var hasMore = page.Entries.HasMore || i < candidates.Count - 1;
-            yield return new SourceItem<TState>(candidate.Entry.Memory[page.Folder.Prefix.Length..], found, hasMore);
+            yield return new SourceItem<TState>(candidate.Entry.Memory[page.Folder.Prefix.Length..], found, hasMore, candidate.Key);
         }
     }
 

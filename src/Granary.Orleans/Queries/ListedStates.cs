@@ -23,7 +23,7 @@ internal sealed class ListedStates<TState>(
             var hasState = read.WithStates && address is not null && await stored.MoveNextAsync();
             var state = hasState ? address!.Describing(() => address.Storage.Deserialize<TState>(stored.Current!.Value)) : default;
             var found = address is null ? null : new FoundState<TState>(address.Grain, address.StateName, state);
-            yield return new SourceItem<TState>(key, found, page.HasMore || i < listed.Count - 1);
+            yield return new SourceItem<TState>(key, found, page.HasMore || i < listed.Count - 1, key);
         }
     }
 

@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Orleans.Expiry;
 using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
@@ -38,10 +39,11 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
         var states = services.GetRequiredService<StoredStates>();
         var storage = models.StoredNameOf(state.Storage);
         var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), storage, keyPrefix);
-        return (source, KeyRange.Prefix(states.FolderOf(storage, state.Name, type) + keyPrefix));
+        return (Unexpired(source), KeyRange.Prefix(states.FolderOf(storage, state.Name, type) + keyPrefix));
     }
 
-    public IStateSource<TState> Find<TState>(StateIndex index, IndexRange range) => new IndexedStates<TState>(Sources, index, range);
+    public IStateSource<TState> Find<TState>(StateIndex index, IndexRange range) =>
+        Unexpired(new IndexedStates<TState>(Sources, index, range));
 
     public Task<IndexStatus> StatusOf(StateIndex index, CancellationToken cancellationToken) =>
         Sources.Reader.StatusOf(index, cancellationToken);
@@ -53,4 +55,9 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
         var claims = KeyRange.Prefix(keys.AllClaims(stateType, index));
         return Client.Txn().Then(Op.Delete(definitions), Op.Delete(claims)).CommitAsync(cancellationToken);
     }
+
+    private IStateSource<TState> Unexpired<TState>(IStateSource<TState> source) =>
+        services.GetService<ExpiredStates>() is { } expired && expired.MayExpire(typeof(TState))
+            ? new UnexpiredStates<TState>(source, expired)
+            : source;
 }

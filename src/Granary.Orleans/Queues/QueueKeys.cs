@@ -19,6 +19,9 @@ internal sealed class QueueKeys(string serviceId, string provider)
     /// <summary>The keys of all of the service's providers.</summary>
     public KeyRange OfService { get; } = KeyRange.Prefix($"orleans/{Uri.EscapeDataString(serviceId)}/queues/");
 
+    /// <summary>The time keys of all of the service's scheduled items.</summary>
+    public KeyRange TimesOfService { get; } = KeyRange.Prefix($"orleans/{Uri.EscapeDataString(serviceId)}/due/times/");
+
     public string QueueCount => $"{_prefix}count";
 
     public string ReadQueueCount => $"{_prefix}count/read";
@@ -42,6 +45,9 @@ internal sealed class QueueKeys(string serviceId, string provider)
 
         return DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(milliseconds, DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()));
     }
+
+    /// <summary>Whether a key of any provider is that of a dead letter.</summary>
+    public static bool IsDeadLetter(Bytes key) => key.Span[..key.Span.LastIndexOf((byte)'/')].EndsWith("/dead"u8);
 
     /// <summary>Stands for a stream in a key.</summary>
     public static string NameOf(StreamId stream) =>

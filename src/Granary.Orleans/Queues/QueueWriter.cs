@@ -52,7 +52,7 @@ internal sealed class QueueWriter(QueueServices services, int queue)
         return await Admit(stream, messages, Stopwatch.GetTimestamp());
     }
 
-    /// <summary>The same for scheduled items. They can wait where they are, so they have the limit of an outside producer.</summary>
+    /// <summary>The same for scheduled items. They can wait where they are, so they leave handlers their room.</summary>
     public ValueTask<StoreWrite> PrepareDue(StreamId stream, StoredMessage[] messages) => Admit(stream, messages, addedAt: null);
 
     private async Task AddInSpan(StreamId stream, StoredMessage message)
@@ -112,7 +112,9 @@ internal sealed class QueueWriter(QueueServices services, int queue)
         var value = services.Serializer.SerializeToArray(new StoredEntry(stream, messages));
         var charge = Charge.Of(stream, value.Length);
         var depth = addedAt is null ? 0 : messages.Max(static message => message.Depth);
-        while (await services.Limits.TryAdmit(queue, stream, charge, depth) is { } refusal)
+        var limits = services.Limits;
+        while (await (addedAt is null ? limits.TryAdmitDue(queue, stream, charge) : limits.TryAdmit(queue, stream, charge, depth))
+            is { } refusal)
         {
             if (depth == 0 || !MayWait(stream, addedAt!.Value))
             {

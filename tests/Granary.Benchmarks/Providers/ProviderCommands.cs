@@ -64,12 +64,21 @@ internal static class ProviderCommands
     public static Command CreateMessages()
     {
         var rounds = RoundsOption();
+        var burstsOnly = new Option<bool>("--bursts-only") { Description = "Measure only the items and expiries that are due together." };
         return MeasuringCommand.Create(
             "messages",
-            "Measure exactly-once handlers, due times beside a million pending items, and many streams.",
-            [rounds],
-            (parsed, quick, report, token) =>
-                new MessageComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 200_000 : 1_000_000, report).Run(token));
+            "Measure exactly-once handlers, due times beside a million pending items, many streams, and work that is due together.",
+            [rounds, burstsOnly],
+            async (parsed, quick, report, token) =>
+            {
+                if (!parsed.GetValue(burstsOnly))
+                {
+                    var pending = quick ? 200_000 : 1_000_000;
+                    await new MessageComparison(ShortRounds(quick, parsed.GetValue(rounds)), pending, report).Run(token);
+                }
+
+                await new DueBursts(quick ? 20_000 : 200_000, report).Run(token);
+            });
     }
 
     public static Command CreateMarten()

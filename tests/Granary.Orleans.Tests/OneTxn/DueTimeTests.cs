@@ -1,5 +1,6 @@
 using System.Globalization;
 using Granary.Orleans.Expiry;
+using Granary.Orleans.Testing;
 using Granary.Orleans.Tests.Queues;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -202,18 +203,17 @@ public sealed class DueTimeTests(BothServers servers)
     }
 
     [Fact]
-    public void A_time_before_2000_or_beyond_the_calendar_is_not_set()
+    public void A_time_before_2000_is_not_set_and_one_beyond_the_calendar_is_refused()
     {
         var first = new DateTime(2000, 1, 1, 0, 0, 0, DateTimeKind.Utc);
         Func<DateTime, DateTime>[] unset =
-        [
-            static time => time.AddYears(10), static time => time.AddDays(-1), static time => time.AddMonths(-1),
-            static time => time.AddYears(-1), static time => time - TimeSpan.FromDays(1), static _ => DateTime.MaxValue.AddDays(1),
-            static _ => DateTime.UnixEpoch.AddYears(1), _ => first.AddTicks(-1),
-        ];
+            [static time => time.AddYears(10), static _ => DateTime.UnixEpoch.AddYears(1), _ => first.AddTicks(-1)];
 
         Assert.All(unset, static select => Assert.Empty(StateExpiry.Of(select).Index.ValuesOf(default(DateTime))));
-        Assert.Empty(StateExpiry.Of(static (DateTimeOffset time) => time.AddDays(-1)).Index.ValuesOf(default(DateTimeOffset)));
+        var beyond = StateExpiry.Of(static (DateTime time) => time.AddDays(-1));
+        var refusal = Assert.Throws<ArgumentException>(() => beyond.Index.ValuesOf(default(DateTime)));
+        Assert.Contains("Let the selector return null", refusal.Message, StringComparison.Ordinal);
+        Assert.Null(beyond.TimeOf(default(DateTime)));
         Assert.Equal(first, StateExpiry.Of(static (DateTime time) => time).TimeOf(first));
         Assert.Throws<ArgumentException>(() => StateExpiry.Of(static (List<DateTime> all) => all[0]).Index.ValuesOf(new List<DateTime>()));
     }
@@ -236,7 +236,7 @@ public sealed class DueTimeTests(BothServers servers)
 
     private Task<IHost> AddSilo(QueueCluster cluster, Action<ISiloBuilder>? configure = null) => cluster.AddAccountSilo(silo =>
     {
-        silo.Services.AddSingleton<TimeProvider>(_time).AddKeyedSingleton(KeyedService.AnyKey, TimeProvider.System);
+        silo.Services.AddGranaryTestClock(_time);
         configure?.Invoke(silo);
     });
 }

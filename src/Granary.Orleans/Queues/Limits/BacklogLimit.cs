@@ -20,14 +20,24 @@ internal sealed class BacklogLimit(Func<Task<Measurement>> measure)
     private long _measuredAt;
     private TimeSpan _validity;
 
+    private enum Kind
+    {
+        Item,
+        Due,
+        DeadLetter,
+    }
+
     /// <summary>Counts the write and returns null, or returns why it is refused.</summary>
     /// <exception cref="Client.GranaryException">The backlog cannot be measured.</exception>
-    public ValueTask<Refusal?> TryAdmit(Charge charge, int depth) => TryAdmit(charge, depth, isDeadLetter: false);
+    public ValueTask<Refusal?> TryAdmit(Charge charge, int depth) => TryAdmit(charge, depth, Kind.Item);
 
     /// <inheritdoc cref="TryAdmit(Charge, int)"/>
-    public ValueTask<Refusal?> TryAdmitDeadLetter(Charge charge) => TryAdmit(charge, depth: 1, isDeadLetter: true);
+    public ValueTask<Refusal?> TryAdmitDeadLetter(Charge charge) => TryAdmit(charge, depth: 1, Kind.DeadLetter);
 
-    private async ValueTask<Refusal?> TryAdmit(Charge charge, int depth, bool isDeadLetter)
+    /// <inheritdoc cref="TryAdmit(Charge, int)"/>
+    public ValueTask<Refusal?> TryAdmitDue(Charge charge) => TryAdmit(charge, depth: 0, Kind.Due);
+
+    private async ValueTask<Refusal?> TryAdmit(Charge charge, int depth, Kind kind)
     {
         while (true)
         {
@@ -37,7 +47,8 @@ internal sealed class BacklogLimit(Func<Task<Measurement>> measure)
                 if (_last is { Usage: var usage } && _creditBytes > 0)
                 {
                     var limit = depth == 0 ? _last.OutsideLimit : _last.Limit;
-                    if (isDeadLetter ? usage.AdmitsDeadLetter(limit) : usage.Admits(charge, depth, limit))
+                    var hasRoom = kind == Kind.DeadLetter ? usage.AdmitsDeadLetter(limit) : usage.Admits(charge, depth, limit);
+                    if (hasRoom || (kind == Kind.Due && usage.HasReserveForDue(_last.Limit)))
                     {
                         usage.Add(charge);
                         _creditBytes -= charge.Bytes;

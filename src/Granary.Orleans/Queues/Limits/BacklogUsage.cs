@@ -23,11 +23,15 @@ internal sealed class BacklogUsage
     private const double HandlerCapacity = 6;
     private const int HandlerStreamWeight = 2;
     private const int DeadLetterCapacity = 2;
+    private const double DueReserve = 0.1;
 
     private readonly Dictionary<uint, long> _ofNamespaces = [];
     private readonly Dictionary<uint, long> _ofStreams = [];
 
     public long Bytes { get; private set; }
+
+    /// <summary>The part that never drains.</summary>
+    public long DeadLetterBytes { get; private set; }
 
     public long BytesOfStream(Charge charge) => _ofStreams.GetValueOrDefault(charge.Stream);
 
@@ -37,6 +41,13 @@ internal sealed class BacklogUsage
         Bytes += bytes;
         _ofNamespaces[charge.Namespace] = _ofNamespaces.GetValueOrDefault(charge.Namespace) + bytes;
         _ofStreams[charge.Stream] = BytesOfStream(charge) + charge.Bytes;
+    }
+
+    public void AddDeadLetter(Charge charge)
+    {
+        var before = Bytes;
+        Add(charge);
+        DeadLetterBytes += Bytes - before;
     }
 
     /// <remarks>The size of the write does not matter, so that a message that is larger than the limit is not refused forever.</remarks>
@@ -51,6 +62,9 @@ internal sealed class BacklogUsage
         var capacity = (HandlerCapacity - (1.0 / depth)) * limit;
         return shared + (HandlerStreamWeight * BytesOfStream(charge)) < capacity && Bytes < capacity * MaxMultiple / HandlerCapacity;
     }
+
+    /// <summary>A due item has been accepted, so it must move when the queues have drained, whatever else the store has.</summary>
+    public bool HasReserveForDue(double limit) => Bytes - DeadLetterBytes < DueReserve * limit;
 
     /// <summary>Dead letters do not drain, so they stop before they would take the handlers' room.</summary>
     public bool AdmitsDeadLetter(double limit) => Bytes < DeadLetterCapacity * limit;

@@ -23,7 +23,9 @@ public sealed class GranaryScheduler
     /// <param name="id">Up to 256 characters, by which it can be canceled. It replaces the stream's waiting item with this ID.</param>
     /// <param name="cancellationToken">A token that cancels the call, which may still take effect.</param>
     /// <exception cref="ArgumentException">The stream is not a queue stream of Granary, or the item or the ID is not valid.</exception>
-    /// <exception cref="GranaryException">The store has failed. With an ID, the call can be repeated until the item is due.</exception>
+    /// <exception cref="GranaryException">
+    /// The scheduled items are at their limit, or the store has failed. With an ID, the call can be repeated until the item is due.
+    /// </exception>
     public async Task ScheduleAsync<T>(
         IAsyncStream<T> stream, T item, DateTimeOffset dueAt, string? id = null, CancellationToken cancellationToken = default)
     {
@@ -46,6 +48,11 @@ public sealed class GranaryScheduler
         return (await Write(queues, change, cancellationToken)).Results[0].Delete!.Deleted > 0;
     }
 
-    private static async Task<TxnResult> Write(QueueServices queues, ScheduleChange change, CancellationToken cancellationToken) =>
-        await queues.Write(await queues.Scheduled.Prepare(change, cancellationToken), cancellationToken);
+    private static async Task<TxnResult> Write(QueueServices queues, ScheduleChange change, CancellationToken cancellationToken)
+    {
+        var prepared = await queues.Scheduled.Prepare(change, position: 0, cancellationToken);
+        var written = await queues.Write(prepared.Write, cancellationToken);
+        await prepared.Complete(written.Revision);
+        return written;
+    }
 }

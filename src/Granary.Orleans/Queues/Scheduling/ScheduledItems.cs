@@ -1,6 +1,7 @@
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Due;
+using Granary.Orleans.Queues.Limits;
 using Orleans;
 using Orleans.Runtime;
 
@@ -8,17 +9,17 @@ namespace Granary.Orleans.Queues.Scheduling;
 
 /// <summary>A provider's items that are not due yet. It is thread-safe.</summary>
 /// <remarks>
-/// An item is the value of a key with its stream and its ID, so a txn can replace or cancel it without a condition. A second, empty key
-/// has its time. That one is only a hint: an item moves to its queue if its own time agrees, in a txn that is conditional on it.
+/// An item is the value of a key with its stream and its ID, so a txn can replace or cancel it without a condition. A second key has its
+/// time. That one is only a hint: an item moves to its queue if its own time agrees, in a txn that is conditional on it. The revision and
+/// the value of the time key order the items that have the same time.
 /// </remarks>
 internal sealed class ScheduledItems(QueueServices services, string serviceId) : IDueKeys
 {
-    // Each takes two operations, and their entry one.
-    private const int MaxItemsOfEntry = (StoreWrite.MaxOperations - 1) / 2;
     private const char TimeEnd = '!';
 
     private readonly string _items = $"orleans/{Uri.EscapeDataString(serviceId)}/due/items/{Uri.EscapeDataString(services.Name)}/";
     private readonly StoreBatcher _batcher = StoreBatcher.Of(services.Client);
+    private DueStreams? _due;
 
     public string Description => $"scheduled items of '{services.Name}'";
 
@@ -35,39 +36,73 @@ internal sealed class ScheduledItems(QueueServices services, string serviceId) :
         return new ScheduleChange($"{_items}{QueueKeys.NameOf(stream)}/{id}", entry, MayReplace: due.Id is not null);
     }
 
-    /// <summary>Returns the write of a change. Its first operation is the one on the item.</summary>
-    public async Task<StoreWrite> Prepare(ScheduleChange change, CancellationToken cancellationToken)
+    /// <summary>Returns the write of a change, once the limit allows it.</summary>
+    /// <param name="change">The change.</param>
+    /// <param name="position">Orders it among the changes of one write.</param>
+    /// <param name="cancellationToken">A token that cancels the read of the item that it replaces.</param>
+    public async Task<ScheduleWrite> Prepare(ScheduleChange change, int position, CancellationToken cancellationToken)
     {
-        var replaced = change.MayReplace ? Decode(await _batcher.Get(change.Key, cancellationToken))?.DueAt : null;
+        var replaced = change.MayReplace ? await _batcher.Get(change.Key, cancellationToken) : null;
         var value = change.Entry is null ? [] : services.Serializer.SerializeToArray(change.Entry);
-        List<Operation> operations = change.Entry?.DueAt is { } dueAt
-            ? [Op.Put(change.Key, value), Op.Put(TimeKey(change.Key, dueAt), default)]
-            : [Op.Delete(change.Key)];
-        if (replaced is { } earlier && earlier != change.Entry?.DueAt)
+        List<Operation> operations = [Op.Delete(change.Key)];
+        if (change.Entry is { DueAt: { } dueAt } entry)
+        {
+            var time = TimeKey(change.Key, dueAt);
+            var addedBytes = replaced is null ? ScheduleLimit.BytesOf(time, value.Length) : value.Length - replaced.Value.Length;
+            await services.Limits.AdmitScheduled(addedBytes, entry.Messages[0].Depth);
+            operations = [Op.Put(change.Key, value), Op.Put(time, new TimeValue(position, value.Length).Encode())];
+        }
+
+        if (Decode(replaced)?.DueAt is { } earlier && earlier != change.Entry?.DueAt)
         {
             operations.Add(Op.Delete(TimeKey(change.Key, earlier)));
         }
 
-        return new StoreWrite(change.Key, value.Length + (4 * change.Key.Length), [.. operations]) { Claims = [change.Key] };
+        var write = new StoreWrite(change.Key, value.Length + (4 * change.Key.Length), [.. operations]) { Claims = [change.Key] };
+        return new ScheduleWrite(write, revision => change.MayReplace ? Complete(change.Key, replaced, revision) : Task.CompletedTask);
     }
 
-    public Task Take(IReadOnlyList<Bytes> keys, CancellationToken cancellationToken)
+    public Bytes GroupOf(Bytes key) => key.Memory[..Math.Max(Prefix.Length, key.Span.LastIndexOf((byte)'/'))];
+
+    public Task Take(IReadOnlyList<KeyValue> keys, CancellationToken cancellationToken)
     {
+        var streams = LazyInitializer.EnsureInitialized(ref _due, () => new DueStreams(TryMove, Description, services.Logger));
+        streams.Add([.. keys.Select(ItemOf)], cancellationToken);
+        return Task.CompletedTask;
+
         // The item's key starts with the name of its stream.
-        var streams = keys.Select(key => (Time: key, Item: ItemKey(key))).GroupBy(one => one.Item[_items.Length..].Split('/')[0]);
-        return DueWork.ForEach(streams, async stream =>
+        DueItem ItemOf(KeyValue time) => new(
+            time.Key, ItemName(time.Key).Split('/')[0], TimeText.Parse(Prefix, time.Key), time.ModRevision,
+            TimeValue.Parse(time.Value).Position);
+    }
+
+    // A concurrent change may have come between the read and the write, which then has left that change's time key. A condition would
+    // prevent that too, but the writes of all grains that share an ID would then have to be repeated until each came first.
+    private async Task Complete(string key, KeyValue? read, long revision)
+    {
+        try
         {
-            for (var rest = stream.ToArray(); rest.Length > 0;)
+            var before = Op.Range(key, new RangeOptions { Revision = revision - 1 });
+            var found = await _batcher.Write(new StoreWrite(key, ValueBytes: 0, before), CancellationToken.None);
+            if (found.Results[0].Range!.KeyValues is [var replaced] && replaced.ModRevision != read?.ModRevision
+                && Decode(replaced)?.DueAt is { } dueAt)
             {
-                rest = rest[await TryMove(rest[..Math.Min(rest.Length, MaxItemsOfEntry)], cancellationToken)..];
+                var time = TimeKey(key, dueAt);
+                var isLeft = When.ModRevision(time) == replaced.ModRevision;
+                await _batcher.Write(new StoreWrite(time, ValueBytes: 0, Op.Delete(time)) { If = [isLeft] }, CancellationToken.None);
             }
-        });
+        }
+        catch (GranaryException)
+        {
+            // The change is stored, so it must not fail. Such a key is deleted at its time.
+        }
     }
 
     // Returns how many of the first keys are gone. None is if a replacement, a cancellation or another silo has come in between.
-    private async Task<int> TryMove((Bytes Time, string Item)[] due, CancellationToken cancellationToken)
+    private async Task<int> TryMove(DueItem[] items, CancellationToken cancellationToken)
     {
-        var stored = await Task.WhenAll(due.Select(one => _batcher.Get(one.Item, cancellationToken)));
+        var due = Array.ConvertAll(items, item => (Time: item.TimeKey, Item: _items + ItemName(item.TimeKey)));
+        var stored = await _batcher.Get(Array.ConvertAll(due, static one => (Bytes)one.Item), cancellationToken);
         var write = new StoreWrite(due[0].Time, ValueBytes: 0);
         List<StoredEntry> moved = [];
         var bytes = 0;
@@ -104,8 +139,12 @@ internal sealed class ScheduledItems(QueueServices services, string serviceId) :
 
     private Bytes TimeKey(string item, DateTimeOffset time) => $"{Prefix}{TimeText.Of(time.UtcDateTime)}{TimeEnd}{item[_items.Length..]}";
 
-    private string ItemKey(Bytes time) => _items + time.ToString()[Prefix.Length..].Split(TimeEnd, 2)[^1];
+    private string ItemName(Bytes time) => time.ToString()[Prefix.Length..].Split(TimeEnd, 2)[^1];
 }
+
+/// <param name="Write">Its first operation is the one on the item.</param>
+/// <param name="Complete">Must be called with the revision of the txn that has stored it. It does not fail if the store does.</param>
+internal sealed record ScheduleWrite(StoreWrite Write, Func<long, Task> Complete);
 
 /// <param name="Key">The item's key.</param>
 /// <param name="Entry">The item, or null for a cancellation.</param>
