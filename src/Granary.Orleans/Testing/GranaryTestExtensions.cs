@@ -22,6 +22,7 @@ public static class GranaryTestExtensions
     private static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
     private static readonly RangeOptions KeysOnly = new() { KeysOnly = true };
+    private static readonly RangeOptions First = new() { KeysOnly = true, Limit = 1, OmitsCount = true };
 
     /// <summary>
     /// Makes a clock the <see cref="TimeProvider"/> of the application, and that of grain timers, reminders, scheduled items and expiries.
@@ -89,9 +90,9 @@ public static class GranaryTestExtensions
         var now = clock.GetUtcNow().UtcDateTime;
         var providers = silo.GetKeyedServices<QueueServices>(KeyedService.AnyKey).ToList();
         var due = silo.GetServices<IDueKeys>().Select(keys => KeyRange.Between(keys.Prefix, TimeText.KeyAfter(keys.Prefix, now)));
-        var ranges = providers.Select(static provider => provider.Keys.Entries).Concat(due);
+        var entries = providers.Select(static provider => Op.Range(provider.Keys.Entries, KeysOnly));
         var read = await silo.GetRequiredService<IGranaryClient>().Txn()
-            .Then([.. ranges.Select(static range => Op.Range(range, KeysOnly))])
+            .Then([.. entries, .. due.Select(static range => Op.Range(range, First))])
             .CommitAsync(cancellationToken);
 
         // A queue's range also has its checkpoints.

@@ -37,10 +37,8 @@ internal sealed class DueBursts(int count, Report report)
         var expiries = await Measure(
             (i, time) => storage.WriteStateAsync("state", GrainId.Create("pass", $"{i}"), new GrainState<Pass>(new() { ExpiresAt = time })),
             async () => await services.GetRequiredService<Client.IGranaryClient>().GetAsync(LastPass(), cancellationToken) is null);
-        var table = report.Table($"{count:N0} that are due together", "items of 100 streams", "items of one stream", "expiries");
-        table.Row("CPU of the silo and its store, s", "F1", Better.Less, many.Cpu, one.Cpu, expiries.Cpu);
-        table.Row("duration, s", "F1", Better.Less, many.Seconds, one.Seconds, expiries.Seconds);
-        table.Row("longest delay of another stream's due item, ms", "F0", Better.Less, many.Late, one.Late, expiries.Late);
+        Add($"{count:N0} items that are due together", ("100 streams", many), ("one stream", one));
+        Add($"{count:N0} states that expire together", ("items of 100 streams", many), ("expiries", expiries));
 
         // The states expire in the order of their keys.
         string LastPass() => $"orleans/default/storage/Default/state/pass/{new string('9', $"{count}".Length - 1)}/state";
@@ -56,6 +54,7 @@ internal sealed class DueBursts(int count, Report report)
         {
             var dueAt = _clock.GetUtcNow().AddDays(1);
             await Parallel.ForAsync(0, count, Concurrency, async (i, _) => await add(i, dueAt));
+            await Console.Error.WriteLineAsync($"{DateTime.Now:T} stored {count} for one time");
             await probes.OnNextAsync(DateTimeOffset.UtcNow);
             await services.WaitForGranaryIdleAsync(MaxDuration, cancellationToken);
             HandlingCounterGrain.LateMilliseconds.Clear();
@@ -64,9 +63,11 @@ internal sealed class DueBursts(int count, Report report)
             _clock.Lead += TimeSpan.FromDays(1);
             await Eventually.Holds("the burst is over", Probe, MaxDuration, cancellationToken);
             await services.WaitForGranaryIdleAsync(MaxDuration, cancellationToken);
-            return new Burst(
+            var burst = new Burst(
                 (Environment.CpuUsage.TotalTime - cpu).TotalSeconds, Stopwatch.GetElapsedTime(start).TotalSeconds,
                 HandlingCounterGrain.LateMilliseconds.Max());
+            await Console.Error.WriteLineAsync($"{DateTime.Now:T} {burst}");
+            return burst;
 
             async Task<bool> Probe()
             {
@@ -75,6 +76,14 @@ internal sealed class DueBursts(int count, Report report)
                 return await isNearlyDone();
             }
         }
+    }
+
+    private void Add(string title, (string Name, Burst Burst) first, (string Name, Burst Burst) second)
+    {
+        var table = report.Table(title, first.Name, second.Name);
+        table.Row("CPU of the silo and its store, s", "F1", Better.Less, first.Burst.Cpu, second.Burst.Cpu);
+        table.Row("duration, s", "F1", Better.Less, first.Burst.Seconds, second.Burst.Seconds);
+        table.Row("longest delay of another stream's due item, ms", "F0", Better.Less, first.Burst.Late, second.Burst.Late);
     }
 
     private sealed record Burst(double Cpu, double Seconds, double Late);

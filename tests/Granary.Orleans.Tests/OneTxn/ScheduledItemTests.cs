@@ -46,9 +46,10 @@ public sealed class ScheduledItemTests(BothServers servers)
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task Items_with_one_time_keep_their_order_across_pages()
+    public async Task Items_with_one_time_keep_their_order_across_pages_and_with_a_low_limit_for_txns()
     {
-        await using var cluster = await StartCluster(servers.Of(Product.Granary).Address);
+        await using var server = await Server.Start(Product.Granary, Cancellation, "--max-txn-ops=64");
+        await using var cluster = await StartCluster(server.Address);
         foreach (var items in Enumerable.Range(0, 5000).Chunk(20))
         {
             await cluster.In("a", grain =>

@@ -3,6 +3,7 @@ using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Due;
 using Granary.Platform;
+using Grpc.Core;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Orleans.Queues.Scheduling;
@@ -18,8 +19,9 @@ namespace Granary.Orleans.Queues.Scheduling;
 [SuppressMessage("Design", "CA1001", Justification = "The semaphores have no wait handles.")]
 internal sealed class DueStreams(Func<DueItem[], CancellationToken, Task<int>> tryMove, string description, ILogger logger)
 {
-    // Each takes two operations of a write, and their entry one.
-    private const int MaxItemsOfMove = (StoreWrite.MaxOperations - 1) / 2;
+    // Each item takes a condition and two operations, and their entry one operation. The larger move fits the servers' default limit.
+    private const int ItemsOfLargeMove = 60;
+    private const int ItemsOfSmallMove = (StoreWrite.MaxOperations - 1) / 2;
 
     private const int MinKeysOfBurst = 1000;
 
@@ -30,8 +32,9 @@ internal sealed class DueStreams(Func<DueItem[], CancellationToken, Task<int>> t
     private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
     // The streams of a burst take turns among themselves, so an item that falls due meanwhile does not wait for them all.
-    private readonly SemaphoreSlim _burstTurns = new(64);
+    private readonly SemaphoreSlim _burstTurns = new(32);
     private readonly SemaphoreSlim _otherTurns = new(128);
+    private volatile int _itemsOfMove = ItemsOfLargeMove;
 
     public void Add(IReadOnlyCollection<DueItem> items, CancellationToken cancellationToken)
     {
@@ -85,7 +88,7 @@ internal sealed class DueStreams(Func<DueItem[], CancellationToken, Task<int>> t
             DueItem[] first;
             lock (_gate)
             {
-                first = [.. _waiting[stream].Take(MaxItemsOfMove).DistinctBy(static item => item.TimeKey)];
+                first = [.. _waiting[stream].Take(_itemsOfMove).DistinctBy(static item => item.TimeKey)];
             }
 
             var gone = await tryMove(first, cancellationToken);
@@ -94,6 +97,12 @@ internal sealed class DueStreams(Func<DueItem[], CancellationToken, Task<int>> t
                 _waiting[stream].ExceptWith(first[..gone]);
                 return _waiting[stream].Count > 0 || !_waiting.Remove(stream);
             }
+        }
+        catch (GranaryException limit) when (limit.StatusCode == StatusCode.InvalidArgument && _itemsOfMove > ItemsOfSmallMove)
+        {
+            // The server may allow fewer operations in a txn.
+            _itemsOfMove = ItemsOfSmallMove;
+            return true;
         }
         finally
         {
