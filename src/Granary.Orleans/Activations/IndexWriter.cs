@@ -29,7 +29,7 @@ internal sealed class IndexWriter(
     /// <exception cref="UniqueIndexException">A writer without the index has given one of the values to another state.</exception>
     /// <exception cref="IndexNotReadyException">Another state may have one of the unique values.</exception>
     public async Task<IndexUpdate> Prepare(
-        TrackedState state, string? etag, IndexedValues values, bool isClear, CancellationToken cancellationToken)
+        TrackedState state, string? etag, IndexedValues values, bool isMarked, CancellationToken cancellationToken)
     {
         Bytes key = state.Key;
         if (values.Count > 0)
@@ -66,7 +66,7 @@ internal sealed class IndexWriter(
         {
             If = [.. folders.Select(static folder => folder.Fence), .. claims.Select(static claim => claim.IsFree)],
             Claims = [.. claims.Select(static claim => claim.Prefix)],
-            Mark = isExact && !isClear ? follower.Mark : null,
+            Mark = isExact && isMarked ? follower.Mark : null,
         };
 
         List<Condition> guards = [];

@@ -4,6 +4,7 @@ using Granary.Orleans.Expiry;
 using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
+using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans;
@@ -147,7 +148,10 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         var indexed = state.Rules.ValuesOf(content, id);
         var value = isClear ? default : state.Serialize();
 
-        var entries = indexed is null ? null : await silo.Indexes.Prepare(state, etag, indexed, isClear, cancellationToken);
+        // A clear has no mark, because a full store rejects any put. Expiries come in bursts, so they first try with it.
+        var isExpiry = isClear && activation is null && state.StoredExpiry <= silo.Clock.GetUtcNow();
+        var isMarked = !isClear || isExpiry;
+        var entries = indexed is null ? null : await silo.Indexes.Prepare(state, etag, indexed, isMarked, cancellationToken);
         var published = items is [] ? null : await StagedItems.Prepare(items, cancellationToken);
         var parts = StoreWrite.Combine(part, entries?.Write, published?.Write, Txn?.Acknowledgement);
 
@@ -167,8 +171,12 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
                     throw;
                 }
 
-                entries = await silo.Indexes.Prepare(state, etag, indexed!, isClear, cancellationToken);
+                entries = await silo.Indexes.Prepare(state, etag, indexed!, isMarked, cancellationToken);
                 parts = StoreWrite.Combine(part, entries.Write, published?.Write, Txn?.Acknowledgement);
+            }
+            catch (GranaryException full) when (isExpiry && parts?.Mark is not null && full.StatusCode == StatusCode.ResourceExhausted)
+            {
+                parts = parts with { Mark = null };
             }
             catch (Exception unknown) when (isClear && etag is null && items.Count > 0 && MayHaveHappened(unknown))
             {

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Orleans.Indexes;
 
 /// <summary>Watches all states of the service, and finds the entries that the writes without an index's mark have made suspect.</summary>
-/// <remarks>A deletion has no mark, because a full store rejects every txn with a put.</remarks>
+/// <remarks>A deletion usually has no mark, because a full store rejects every txn with a put.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no wait handle.")]
 internal sealed partial class StateFollower(
     IEnumerable<StateIndex> indexes, IGranaryClient client, IndexKeys keys, StoredStates states, StateContents contents,

@@ -1,6 +1,7 @@
 using Granary.Orleans.Due;
 using Granary.Orleans.Testing;
 using Granary.Orleans.Tests.Queues;
+using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
@@ -50,6 +51,19 @@ public sealed class ExpiredStateTests(BothServers servers) : IAsyncLifetime
             Assert.Equal(1, await query.CountAsync(Cancellation));
             Assert.Equal(["live"], await query.WithoutStates().Keys());
         }
+    }
+
+    [Fact]
+    public async Task It_is_cleared_in_a_store_that_rejects_every_put()
+    {
+        _cluster.Hosts[0].Calls().OnWrite = static request =>
+            FaultyCalls.HasKey(request, "/account/") && FaultyCalls.HasKey(request, "!indexed")
+            ? throw new GranaryException("etcdserver: mvcc: database space exceeded", StatusCode.ResourceExhausted, mayHaveHappened: false)
+            : Task.FromResult(WriteFault.None);
+
+        await _cluster.In("expired", static grain => Task.Run(() => Assert.False(grain.State.RecordExists)));
+
+        Assert.Equal(0, await _cluster.CountKeys(_cluster.KeyOf("expired")));
     }
 
     [Fact]
