@@ -24,7 +24,7 @@ public sealed class PostgresDatabase : IDisposable
     public PostgresDatabase(PostgresOptions options)
     {
         if (Encoding.UTF8.GetByteCount(options.Schema) is 0 or > MaxSchemaBytes || options.Schema.Any(char.IsControl)
-            || Passwords.MayBeIn(options.Schema))
+            || PasswordText.MayBeIn(options.Schema))
         {
             throw new EngineFailedException($"--postgres-schema must be a name of 1 to {MaxSchemaBytes} bytes without control characters");
         }

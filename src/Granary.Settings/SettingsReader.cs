@@ -90,7 +90,7 @@ internal static class SettingsReader
             }
             catch (FormatException exception)
             {
-                var problem = Passwords.MayBeIn(setting.Value)
+                var problem = PasswordText.MayBeIn(setting.Value)
                     ? "the value is invalid, and is not shown because it may contain a password"
                     : exception.Message;
                 throw new SettingsException($"{setting.Source}: {problem}");

@@ -98,7 +98,7 @@ public static partial class PostgresConnectionString
     {
         foreach (var keyword in settings.Keys.Where(static keyword => keyword is not ("Password" or "SSL Password")))
         {
-            if (settings[keyword] is string value && Passwords.MayBeIn(value))
+            if (settings[keyword] is string value && PasswordText.MayBeIn(value))
             {
                 throw new FormatException($"the value of \"{keyword}\" seems to contain a password: a separator is missing");
             }

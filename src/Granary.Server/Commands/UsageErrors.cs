@@ -34,12 +34,12 @@ internal static class UsageErrors
         }
 
         // If the shell has split an unquoted connection string, the rejected argument may be any part of a password.
-        var postgres = Array.FindIndex(args, static arg => (arg.StartsWith('-') && FlagName(arg) == "postgres") || Passwords.MayBeIn(arg));
+        var postgres = Array.FindIndex(args, static arg => (arg.StartsWith('-') && FlagName(arg) == "postgres") || PasswordText.MayBeIn(arg));
         var rejected = unmatched is [var first, ..]
             ? Array.FindLastIndex(args, arg => Arguments.DoubleDash(arg).Contains(first, StringComparison.Ordinal))
             : -1;
         var message = unmatched is [var token, ..] ? Unknown(command, token) : parsed.Errors[0].Message;
-        if (postgres >= 0 && (rejected >= postgres || Passwords.MayBeIn(message)))
+        if (postgres >= 0 && (rejected >= postgres || PasswordText.MayBeIn(message)))
         {
             return $"argument {Math.Max(rejected, postgres) + 1} is not a known flag. It is not shown, because it may be part of a connection string, which needs quotes if it has spaces";
         }
@@ -73,7 +73,7 @@ internal static class UsageErrors
     };
 
     private static bool HasCredentials(string[] args) =>
-        args.Any(static arg => FlagName(arg) == "user" || FlagName(arg).Contains("password", StringComparison.Ordinal) || Passwords.MayBeIn(arg));
+        args.Any(static arg => FlagName(arg) == "user" || FlagName(arg).Contains("password", StringComparison.Ordinal) || PasswordText.MayBeIn(arg));
 
     private static string FlagName(string arg) => arg.TrimStart('-').Split('=')[0];
 
