@@ -23,6 +23,18 @@ internal static partial class StartRetries
         Run(step, mayPass, TimeSpan.MaxValue, logger, cancellationToken);
 
     /// <summary>Repeats an idempotent step after each failure that may pass, until the time is up.</summary>
+    public static Task Run(
+        Func<Task> step, Predicate<GranaryException> mayPass, TimeSpan retryTime, ILogger logger, CancellationToken cancellationToken)
+    {
+        return Run(Attempt, mayPass, retryTime, logger, cancellationToken);
+
+        async Task<bool> Attempt()
+        {
+            await step();
+            return true;
+        }
+    }
+
     public static Task<T> Run<T>(
         Func<Task<T>> step, Predicate<GranaryException> mayPass, TimeSpan retryTime, ILogger logger, CancellationToken cancellationToken)
     {

@@ -64,8 +64,7 @@ internal sealed class IgnoredProtection(
     {
         if (_ignored.TryGetValue(BackupUrl, out var key))
         {
-            lifecycle.Subscribe(nameof(IgnoredProtection), ServiceLifecycleStage.RuntimeStorageServices, token =>
-                StartRetries.Run(() => RequireBackup(key, token), StartRetries.IsOutageOrShortage, logger, token));
+            StartStep.RequireBackup.RunWithRetries(lifecycle, token => RequireBackup(key, token), logger);
         }
     }
 

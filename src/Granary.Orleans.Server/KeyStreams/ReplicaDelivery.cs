@@ -28,10 +28,10 @@ internal sealed partial class ReplicaDelivery(
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.ApplicationServices - 1, RecordStarts);
+        StartStep.RecordKeySubscriptions.Run(lifecycle, RecordStarts);
         if (!services.GetRequiredService<DeliveryChoice>().IsPaused)
         {
-            lifecycle.Subscribe(nameof(ReplicaDelivery), ServiceLifecycleStage.Active, Start, Stop);
+            StartStep.DeliverKeyChanges.Run(lifecycle, Start, Stop);
         }
     }
 

@@ -26,9 +26,7 @@ internal sealed class RelayedSilos : ILifecycleParticipant<ISiloLifecycle>
         _probed.Notify();
     }
 
-    // After this silo's own grains have saved, and before it stops receiving calls.
-    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
-        nameof(RelayedSilos), ServiceLifecycleStage.ApplicationServices, static _ => Task.CompletedTask, AwaitStoppingClients);
+    public void Participate(ISiloLifecycle lifecycle) => StartStep.AwaitRelayedSilos.Run(lifecycle, start: null, AwaitStoppingClients);
 
     // When all instances stop together, a client has no other relay. Its next probe shows whether it is stopping too.
     private async Task AwaitStoppingClients(CancellationToken timeout)

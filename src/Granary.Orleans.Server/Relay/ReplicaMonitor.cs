@@ -47,9 +47,8 @@ internal sealed partial class ReplicaMonitor(
     {
         if (deployment is { Server.HasDataDirectory: true, IsTestCluster: false })
         {
-            // The silo's admission asks for its own member, so it must not be relayed. The last write of a silo reports its death.
-            lifecycle.Subscribe(nameof(ReplicaMonitor), ServiceLifecycleStage.AfterRuntimeGrainServices, Start);
-            lifecycle.Subscribe(nameof(ReplicaMonitor), ServiceLifecycleStage.RuntimeInitialize, static _ => Task.CompletedTask, Stop);
+            StartStep.MonitorReplica.Run(lifecycle, Start);
+            StartStep.EndRelaying.Run(lifecycle, start: null, Stop);
         }
     }
 

@@ -25,19 +25,17 @@ internal sealed class ServiceIdCheck(
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        // By this stage the silo has waited for its store, and has written nothing under its ServiceId.
         if (!deployment.IsTest)
         {
-            lifecycle.Subscribe(nameof(ServiceIdCheck), ServiceLifecycleStage.RuntimeStorageServices, token =>
-                StartRetries.Run(() => Check(token), StartRetries.IsOutageOrShortage, logger, token));
+            StartStep.CheckServiceId.RunWithRetries(lifecycle, Check, logger);
         }
     }
 
-    private async Task<bool> Check(CancellationToken cancellationToken)
+    private async Task Check(CancellationToken cancellationToken)
     {
         if (await HasState(Own, cancellationToken))
         {
-            return true;
+            return;
         }
 
         var start = new EmptyStart($"The service \"{Own}\"")

@@ -16,9 +16,6 @@ internal sealed class SharedStoreCheck(
     IOptions<ClusterOptions> cluster,
     ILogger<SharedStoreCheck> logger) : ILifecycleParticipant<ISiloLifecycle>
 {
-    // The silo's row is in the table by then, so of two silos that join together, at least one finds the other.
-    private const int AfterInsertOfRow = ServiceLifecycleStage.AfterRuntimeGrainServices + 1;
-
     public static void AddTo(IServiceCollection services)
     {
         SameStoreService.AddTo(services);
@@ -29,12 +26,11 @@ internal sealed class SharedStoreCheck(
     {
         if (table is not GranaryMembershipTable && !deployment.IsTestCluster)
         {
-            lifecycle.Subscribe(nameof(SharedStoreCheck), AfterInsertOfRow, token =>
-                StartRetries.Run(() => Check(token), StartRetries.IsOutageOrShortage, logger, token));
+            StartStep.CheckSharedStore.RunWithRetries(lifecycle, Check, logger);
         }
     }
 
-    private async Task<bool> Check(CancellationToken cancellationToken)
+    private async Task Check(CancellationToken cancellationToken)
     {
         var others = services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values
             .Where(static member => member.Status is SiloStatus.Joining or SiloStatus.Active)
@@ -43,7 +39,7 @@ internal sealed class SharedStoreCheck(
             .ToList();
         if (others.Count == 0)
         {
-            return true;
+            return;
         }
 
         var key = new MembershipKeys(cluster.Value.ClusterId).Origin(local.SiloAddress);
@@ -58,8 +54,6 @@ internal sealed class SharedStoreCheck(
                 "store, so a grain's state would depend on where it runs. Give all instances the same Granary:InitialCluster or " +
                 "ConnectionStrings:granary.");
         }
-
-        return true;
     }
 
     private async Task<bool> HasOtherStore(SiloAddress silo, CancellationToken cancellationToken)

@@ -17,16 +17,14 @@ internal sealed class SiloAdmission(
     {
         if (deployment is { Server.HasDataDirectory: true, IsTestCluster: false } && table is GranaryMembershipTable)
         {
-            lifecycle.Subscribe(nameof(SiloAdmission), ServiceLifecycleStage.RuntimeInitialize, token =>
-                StartRetries.Run(() => Prepare(token), StartRetries.IsOutageOrShortage, logger, token));
+            StartStep.RetireEarlierSilos.RunWithRetries(lifecycle, Prepare, logger);
         }
     }
 
-    private async Task<bool> Prepare(CancellationToken cancellationToken)
+    private async Task Prepare(CancellationToken cancellationToken)
     {
         await RetireDiscardedMembers(cancellationToken);
         await RetirePredecessor(cancellationToken);
-        return true;
     }
 
     // A forced start has removed members. Orleans would wait a minute and a half for their silos.

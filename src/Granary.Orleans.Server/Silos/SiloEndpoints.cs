@@ -54,7 +54,7 @@ internal sealed class SiloEndpoints(Deployment deployment, IServiceProvider serv
         }
     }
 
-    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(nameof(SiloEndpoints), ServiceLifecycleStage.First, _ =>
+    public void Participate(ISiloLifecycle lifecycle) => StartStep.ReleaseUnusedPorts.Run(lifecycle, _ =>
     {
         var options = services.GetRequiredService<IOptions<EndpointOptions>>().Value;
         var silo = options.SiloListeningEndpoint?.Port ?? options.SiloPort;

@@ -68,8 +68,7 @@ internal sealed class CallFilter(bool isOuter) : IIncomingGrainCallFilter
 
     private sealed class Installation(IServiceProvider services) : ILifecycleParticipant<ISiloLifecycle>
     {
-        // By the first stage Orleans has made its list, and has received no call.
-        public void Participate(ISiloLifecycle observer) => observer.Subscribe(nameof(CallFilter), ServiceLifecycleStage.First, _ =>
+        public void Participate(ISiloLifecycle observer) => StartStep.InstallCallFilters.Run(observer, _ =>
         {
             var filters = FiltersOf(services.GetRequiredService(Type.GetType(OrleansInternals.RuntimeClientType)!));
             filters.Insert(filters.FindIndex(static filter => filter is SubscriberCallFilter) + 1, new CallFilter(isOuter: true));

@@ -32,9 +32,7 @@ internal sealed partial class ExitDetector(
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ExitDetector>();
     }
 
-    // The silo responds to challenges for as long as its row is not dead.
-    public void Participate(ISiloLifecycle observer) =>
-        observer.Subscribe(nameof(ExitDetector), ServiceLifecycleStage.RuntimeStorageServices, Start, _ => _stopping.CancelAsync());
+    public void Participate(ISiloLifecycle observer) => StartStep.DetectExits.Run(observer, Start, _ => _stopping.CancelAsync());
 
     public void Dispose() => _stopping.Cancel();
 

@@ -51,9 +51,7 @@ internal sealed partial class ForeignSilos(
         // A clustering provider that was registered later replaces the table.
         if (table is GranaryMembershipTable)
         {
-            // By this stage the silo can send messages, and has not yet learned of any other silo.
-            observer.Subscribe(nameof(ForeignSilos), ServiceLifecycleStage.RuntimeStorageServices, token => StartRetries.Run(
-                () => RetireAll(token), StartRetries.IsOutageOrShortage, membership.Value.MaxJoinAttemptTime, logger, token));
+            StartStep.RetireForeignSilos.RunWithRetries(observer, RetireAll, logger, membership.Value.MaxJoinAttemptTime);
         }
     }
 
@@ -63,7 +61,7 @@ internal sealed partial class ForeignSilos(
         "This store is a copy, or was restored. Its membership table lists silos of the original, which this silo does not join: {Silos}")]
     private static partial void LogForeign(ILogger logger, List<SiloAddress> silos);
 
-    private async Task<bool> RetireAll(CancellationToken cancellationToken)
+    private async Task RetireAll(CancellationToken cancellationToken)
     {
         var read = await client.RangeAsync(_keys.All, cancellationToken: cancellationToken);
         var own = SiloOrigin.Now(read.ClusterId) with { Application = SiloApplication.Of(cluster.Value.ServiceId, services) };
@@ -93,7 +91,7 @@ internal sealed partial class ForeignSilos(
             await client.DeleteAsync(_keys.Origin(silo), cancellationToken: cancellationToken);
         }
 
-        return true;
+        return;
 
         async Task<(SiloAddress Silo, SiloVerdict Verdict)> Examine(SiloAddress silo)
         {

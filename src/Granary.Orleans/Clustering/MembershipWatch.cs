@@ -18,9 +18,7 @@ internal sealed partial class MembershipWatch(
     private readonly CancellationTokenSource _ending = new();
     private Task _watching = Task.CompletedTask;
 
-    public void Participate(ISiloLifecycle observer) => observer.Subscribe(
-        nameof(MembershipWatch),
-        ServiceLifecycleStage.RuntimeGrainServices,
+    public void Participate(ISiloLifecycle observer) => StartStep.WatchMembership.Run(observer,
         _ =>
         {
             // A clustering provider that was registered later replaces the table.

@@ -27,7 +27,7 @@ internal sealed partial class StateChecks(
 
     private string Requests => $"{_prefix}requests/";
 
-    public void Participate(ISiloLifecycle observer) => observer.Subscribe(nameof(StateChecks), ServiceLifecycleStage.Active, Start, Stop);
+    public void Participate(ISiloLifecycle observer) => StartStep.RespondToStateChecks.Run(observer, Start, Stop);
 
     public void Dispose() => _ending.Dispose();
 

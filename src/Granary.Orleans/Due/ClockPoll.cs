@@ -38,9 +38,7 @@ internal sealed partial class ClockPoll(
         }
     }
 
-    // By then Orleans has reached each silo that is alive, and this one has no grain yet.
-    public void Participate(ISiloLifecycle observer) =>
-        observer.Subscribe(nameof(ClockPoll), ServiceLifecycleStage.ValidateInitialConnectivity + 1, Start, Stop);
+    public void Participate(ISiloLifecycle observer) => StartStep.PollClocks.Run(observer, Start, Stop);
 
     public void Dispose()
     {

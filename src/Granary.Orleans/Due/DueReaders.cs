@@ -23,7 +23,7 @@ internal sealed class DueReaders(IServiceProvider services) : ILifecycleParticip
     /// <summary>A silo without queues and expiries has nothing that falls due, and no clock for it.</summary>
     public static TimeProvider ClockOf(IServiceProvider services) => services.GetService<ClusterClock>() ?? TimeProvider.System;
 
-    public void Participate(ISiloLifecycle observer) => observer.Subscribe(nameof(DueReaders), ServiceLifecycleStage.Active, Start, Stop);
+    public void Participate(ISiloLifecycle observer) => StartStep.ReadDueKeys.Run(observer, Start, Stop);
 
     public void Dispose() => _ending.Dispose();
 

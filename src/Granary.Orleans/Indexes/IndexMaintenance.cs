@@ -45,13 +45,9 @@ internal sealed partial class IndexMaintenance(
 
     public void Participate(ISiloLifecycle observer)
     {
-        observer.Subscribe(nameof(IndexDefinitions), ServiceLifecycleStage.RuntimeGrainServices + 1, Choose);
-
-        // Grains are activated after this stage, and deactivated before it stops.
-        observer.Subscribe(nameof(IndexMaintenance), ServiceLifecycleStage.ApplicationServices - 1, Start, Stop);
-
-        // A check would compete with the start for the CPU.
-        observer.Subscribe(nameof(IndexCheck), ServiceLifecycleStage.Active, _ => Task.FromResult(_active.TrySetResult()));
+        StartStep.ChooseIndexes.Run(observer, Choose);
+        StartStep.MaintainIndexes.Run(observer, Start, Stop);
+        StartStep.CheckIndexes.Run(observer, _ => Task.FromResult(_active.TrySetResult()));
     }
 
     public void Dispose() => _stopping.Cancel();

@@ -14,9 +14,6 @@ namespace Granary.Orleans.Models;
 internal sealed class ModelCheck(IOptions<ClusterMembershipOptions> membership, IServiceProvider services, ILogger<ModelCheck> logger)
     : ILifecycleParticipant<ISiloLifecycle>
 {
-    // After the checks that take a store with a service's keys for one that the service has used, and after those of a move.
-    private const int Stage = ServiceLifecycleStage.RuntimeStorageServices + 2;
-
     public static void AddTo(IServiceCollection services)
     {
         services.TryAddSingleton<ModelStore>();
@@ -24,10 +21,10 @@ internal sealed class ModelCheck(IOptions<ClusterMembershipOptions> membership, 
         services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, ModelCheck>());
     }
 
-    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(nameof(ModelCheck), Stage, token =>
-        StartRetries.Run(() => Run(token), StartRetries.IsOutageOrShortage, membership.Value.MaxJoinAttemptTime, logger, token));
+    public void Participate(ISiloLifecycle lifecycle) =>
+        StartStep.RecordModel.RunWithRetries(lifecycle, Run, logger, membership.Value.MaxJoinAttemptTime);
 
-    private async Task<bool> Run(CancellationToken cancellationToken)
+    private async Task Run(CancellationToken cancellationToken)
     {
         var store = services.GetRequiredService<ModelStore>();
         try
@@ -36,8 +33,6 @@ internal sealed class ModelCheck(IOptions<ClusterMembershipOptions> membership, 
             {
                 // Another silo has recorded its model, with which this one must be compared too.
             }
-
-            return true;
         }
         catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
         {

@@ -36,13 +36,9 @@ internal sealed partial class MoveBackStart(
     public void Participate(ISiloLifecycle lifecycle)
     {
         MoveObstacles.Refuse(obstacles.OfProviders());
-
-        // A silo that is refused at this stage has not yet written to a membership table.
-        lifecycle.Subscribe(nameof(MoveBackStart), MoveInStart.Stage, token =>
+        StartStep.CheckMove.Run(lifecycle, token =>
             StartRetries.Run(() => Admit(token), StartRetries.IsOutage, membership.Value.MaxJoinAttemptTime, logger, token));
-
-        // The old providers have started by this stage, and the silo is not yet active.
-        lifecycle.Subscribe(nameof(MoveBackStart), ServiceLifecycleStage.ValidateInitialConnectivity - 1, Start);
+        StartStep.CopyBack.Run(lifecycle, Start);
     }
 
     [LoggerMessage(1, LogLevel.Information, "Waiting for the lock of the copy to the old providers. Another silo may be making it.")]
@@ -53,7 +49,7 @@ internal sealed partial class MoveBackStart(
 
     private static bool IsPending(Judged provider) => provider.Verdict == Verdict.CopyBack;
 
-    private async Task<bool> Admit(CancellationToken cancellationToken)
+    private async Task Admit(CancellationToken cancellationToken)
     {
         // In this order, because a silo that has moved back is listed too if it uses Granary's clustering.
         var serving = await silos.InGranary(cancellationToken);
@@ -81,8 +77,6 @@ internal sealed partial class MoveBackStart(
             var returning = keys.ReturningSilos + local.SiloAddress.ToParsableString();
             await client.PutAsync(returning, default, cancellationToken: cancellationToken);
         }
-
-        return true;
     }
 
     private async Task Start(CancellationToken cancellationToken)

@@ -24,9 +24,6 @@ internal sealed partial class MoveInStart(
     IOptions<ClusterMembershipOptions> membership,
     ILogger<MoveInStart> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
-    /// <summary>By this stage, the rows of a killed predecessor and of a restored store's silos have been retired.</summary>
-    public const int Stage = ServiceLifecycleStage.RuntimeStorageServices + 1;
-
     private readonly CancellationTokenSource _stopping = new();
     private Task _monitoring = Task.CompletedTask;
 
@@ -36,7 +33,7 @@ internal sealed partial class MoveInStart(
     public void Participate(ISiloLifecycle lifecycle)
     {
         MoveObstacles.Refuse([.. obstacles.OfProviders(), .. obstacles.OfSerializers()]);
-        lifecycle.Subscribe(nameof(MoveInStart), Stage, Start, Stop);
+        StartStep.CheckMove.Run(lifecycle, Start, Stop);
     }
 
     public void Dispose() => _stopping.Dispose();
@@ -59,7 +56,7 @@ internal sealed partial class MoveInStart(
         await _monitoring.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private async Task<bool> Prepare(CancellationToken cancellationToken)
+    private async Task Prepare(CancellationToken cancellationToken)
     {
         OldStoreView? view;
         do
@@ -69,7 +66,6 @@ internal sealed partial class MoveInStart(
         while (view is null);
 
         await reminders.CopyIn(view.Reminders, cancellationToken);
-        return true;
     }
 
     // Returns null if another start has changed the record meanwhile.

@@ -28,12 +28,12 @@ internal sealed class PlainStart(IOptions<ClusterMembershipOptions> membership, 
     {
         if (services.GetService<MovedStorages>() is null)
         {
-            lifecycle.Subscribe(nameof(PlainStart), MoveInStart.Stage, token =>
+            StartStep.CheckMove.Run(lifecycle, token =>
                 StartRetries.Run(() => Check(token), StartRetries.IsOutage, membership.Value.MaxJoinAttemptTime, logger, token));
         }
     }
 
-    private async Task<bool> Check(CancellationToken cancellationToken)
+    private async Task Check(CancellationToken cancellationToken)
     {
         MoveProgress progress;
         try
@@ -44,10 +44,9 @@ internal sealed class PlainStart(IOptions<ClusterMembershipOptions> membership, 
         catch (GranaryException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
         {
             // A user who is limited to the keys of some providers cannot have made a move.
-            return true;
+            return;
         }
 
         await services.GetRequiredService<StartVerdicts>().Judge(progress, ProviderRole.Granary, moved: [], cancellationToken);
-        return true;
     }
 }

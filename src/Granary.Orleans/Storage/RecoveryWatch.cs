@@ -39,8 +39,7 @@ internal sealed partial class RecoveryWatch(
         services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, RecoveryWatch>());
     }
 
-    public void Participate(ISiloLifecycle observer) =>
-        observer.Subscribe(nameof(RecoveryWatch), ServiceLifecycleStage.ApplicationServices, Start, Stop);
+    public void Participate(ISiloLifecycle observer) => StartStep.WatchRecoveries.Run(observer, Start, Stop);
 
     public void Dispose() => _ending.Dispose();
 

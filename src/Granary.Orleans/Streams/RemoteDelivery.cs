@@ -28,10 +28,10 @@ internal sealed partial class RemoteDelivery(
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        lifecycle.Subscribe(nameof(RemoteDelivery), ServiceLifecycleStage.ApplicationServices - 1, AwaitStore);
+        StartStep.RecordKeySubscriptions.RunWithRetries(lifecycle, token => Prepare(isStart: true, token), logger);
         if (!services.GetRequiredService<DeliveryChoice>().IsPaused)
         {
-            lifecycle.Subscribe(nameof(RemoteDelivery), ServiceLifecycleStage.Active, Start, Stop);
+            StartStep.DeliverKeyChanges.Run(lifecycle, Start, Stop);
         }
     }
 
@@ -40,11 +40,8 @@ internal sealed partial class RemoteDelivery(
     [LoggerMessage(1, LogLevel.Warning, "Cannot deliver the subscriptions to keys; retrying.")]
     private static partial void LogFailed(ILogger logger, Exception exception);
 
-    private Task<bool> AwaitStore(CancellationToken cancellationToken) =>
-        StartRetries.Run(() => Prepare(isStart: true, cancellationToken), StartRetries.IsOutageOrShortage, logger, cancellationToken);
-
     // New implicit subscriptions start before a startup task or a grain of this silo can write.
-    private async Task<bool> Prepare(bool isStart, CancellationToken cancellationToken)
+    private async Task Prepare(bool isStart, CancellationToken cancellationToken)
     {
         await store.ChooseKeys(cancellationToken);
         if (isStart && await store.FindRestore(cancellationToken) is { } restored)
@@ -57,8 +54,6 @@ internal sealed partial class RemoteDelivery(
         {
             await checkpoints.StartOf(binding, cancellationToken);
         }
-
-        return true;
     }
 
     private Task Start(CancellationToken cancellationToken)
