@@ -14,28 +14,24 @@ namespace Granary.Orleans.Server.KeyStreams;
 /// <summary>Delivers the changes of this process's replica to the application's grains, with an agent for each run of the server.</summary>
 internal sealed partial class ReplicaDelivery(
     ApplicationStore store, ClientStreamStore keys, ImplicitBindings bindings, IServiceProvider services, ILogger<ReplicaDelivery> logger)
-    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    : SiloWorker
 {
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
-
-    private readonly CancellationTokenSource _stopping = new();
-    private Task _delivering = Task.CompletedTask;
-
     public static void AddTo(IServiceCollection services) => services
         .AddSingleton<ClientStreamStore, RelayedStreamStore>()
         .AddSingleton<ReplicaDelivery>()
         .AddSingleton(static all => ChoiceOf(all.GetRequiredService<Deployment>()));
 
-    public void Participate(ISiloLifecycle lifecycle)
+    public override void Participate(ISiloLifecycle lifecycle)
     {
         StartStep.RecordKeySubscriptions.Run(lifecycle, RecordStarts);
         if (!services.GetRequiredService<DeliveryChoice>().IsPaused)
         {
-            StartStep.DeliverKeyChanges.Run(lifecycle, Start, Stop);
+            var loop = new WorkerLoop(failure => LogFailed(logger, failure));
+
+            // An agent writes its last checkpoints even if the stop has timed out.
+            StartStep.DeliverKeyChanges.Run(lifecycle, _ => Begin(stopping => loop.Run(Deliver, stopping)), _ => End(CancellationToken.None));
         }
     }
-
-    public void Dispose() => _stopping.Cancel();
 
     [LoggerMessage(1, LogLevel.Warning, "Cannot deliver the subscriptions to keys; retrying.")]
     private static partial void LogFailed(ILogger logger, Exception exception);
@@ -90,35 +86,20 @@ internal sealed partial class ReplicaDelivery(
         }
     }
 
-    private Task Start(CancellationToken cancellationToken)
+    private async Task Deliver(CancellationToken stopping)
     {
-        _delivering = Task.Run(() => Deliver(store.Server!), CancellationToken.None);
-        return Task.CompletedTask;
-    }
-
-    private async Task Stop(CancellationToken cancellationToken)
-    {
-        await _stopping.CancelAsync();
-        await _delivering.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    private async Task Deliver(SupervisedServer server)
-    {
-        while (!_stopping.IsCancellationRequested && await server.TryUse(Timeout.InfiniteTimeSpan, _stopping.Token) is { } use)
+        while (await store.Server!.TryUse(Timeout.InfiniteTimeSpan, stopping) is { } use)
         {
-            try
+            using (use)
             {
-                using (use)
-                {
-                    await Deliver(use.Run);
-                }
+                await Deliver(use.Run);
             }
-            catch (Exception exception) when (!_stopping.IsCancellationRequested)
-            {
-                LogFailed(logger, exception);
-                await Task.Delay(RetryInterval, _stopping.Token);
-            }
+
+            stopping.ThrowIfCancellationRequested();
         }
+
+        // The server will not run again.
+        await Task.Delay(Timeout.Infinite, stopping);
     }
 
     private async Task ClaimKeys(CancellationToken cancellationToken)
@@ -136,7 +117,7 @@ internal sealed partial class ReplicaDelivery(
         using var agent = ActivatorUtilities.CreateInstance<DeliveryAgent>(services, CheckpointsOf(run), delivery);
 
         // A BackgroundService links its stopping token to the token of its start.
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token, run.Ending);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stopping, run.Ending);
         try
         {
             await agent.StartAsync(ending.Token);

@@ -22,7 +22,7 @@ internal sealed partial class ReplicaMonitor(
     ApplicationStore store,
     IServiceProvider services,
     IHostApplicationLifetime lifetime,
-    ILogger<ReplicaMonitor> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    ILogger<ReplicaMonitor> logger) : SiloWorker
 {
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     public static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
@@ -33,8 +33,6 @@ internal sealed partial class ReplicaMonitor(
     // Each change of the route restarts the watches, so the replica must serve steadily before the calls return.
     private const int ProbesBeforeReturn = 3;
 
-    private readonly CancellationTokenSource _stopping = new();
-    private Task _monitoring = Task.CompletedTask;
     private Task _registering = Task.CompletedTask;
     private int _servedProbes;
 
@@ -43,7 +41,7 @@ internal sealed partial class ReplicaMonitor(
 
     private RelayCandidates Candidates => field ??= services.GetRequiredService<RelayCandidates>();
 
-    public void Participate(ISiloLifecycle lifecycle)
+    public override void Participate(ISiloLifecycle lifecycle)
     {
         if (deployment is { Server.HasDataDirectory: true, IsTestCluster: false })
         {
@@ -51,8 +49,6 @@ internal sealed partial class ReplicaMonitor(
             StartStep.EndRelaying.Run(lifecycle, start: null, Stop);
         }
     }
-
-    public void Dispose() => _stopping.Cancel();
 
     [LoggerMessage(
         1,
@@ -69,14 +65,12 @@ internal sealed partial class ReplicaMonitor(
     private Task Start(CancellationToken cancellationToken)
     {
         store.Routes.ReviewWith(Review);
-        _monitoring = Task.Run(Monitor, CancellationToken.None);
-        return Task.CompletedTask;
+        return Begin(_ => Monitor());
     }
 
     private async Task Stop(CancellationToken cancellationToken)
     {
-        await _stopping.CancelAsync();
-        await _monitoring;
+        await End(CancellationToken.None);
 
         // No review is running after this one, and none does anything.
         await store.Routes.Review();
@@ -89,16 +83,16 @@ internal sealed partial class ReplicaMonitor(
 
     private async Task Monitor()
     {
-        while (!_stopping.IsCancellationRequested)
+        while (!Stopping.IsCancellationRequested)
         {
             await store.Routes.Review();
-            await Task.Delay(Interval, CoarseClock.Instance, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(Interval, CoarseClock.Instance, Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     private async Task Review()
     {
-        _stopping.Token.ThrowIfCancellationRequested();
+        Stopping.ThrowIfCancellationRequested();
         var candidates = Candidates.List();
         var current = store.Routes.Current;
         var failure = await Diagnose(ProbeTimeout);
@@ -116,7 +110,7 @@ internal sealed partial class ReplicaMonitor(
             return;
         }
 
-        _stopping.Token.ThrowIfCancellationRequested();
+        Stopping.ThrowIfCancellationRequested();
         if (relay is not null)
         {
             LogRelaying(logger, relay.Endpoint, failure ?? "it has only just recovered");
@@ -143,7 +137,7 @@ internal sealed partial class ReplicaMonitor(
         }
 
         // A single server has no other replica, but can grow.
-        var failure = run.Members.Registry is null ? null : await run.Diagnose(timeout, _stopping.Token);
+        var failure = run.Members.Registry is null ? null : await run.Diagnose(timeout, Stopping);
         if (failure is null && !Relay.IsRegistered && _registering.IsCompleted)
         {
             // A failure is retried after the next probe.
@@ -160,7 +154,7 @@ internal sealed partial class ReplicaMonitor(
         var isStopping = lifetime.ApplicationStopping.IsCancellationRequested;
         var probes = candidates
             .OrderBy(candidate => (!candidate.IsActive, !candidate.Silo.Equals(current), Random.Shared.Next()))
-            .Select(candidate => (candidate.Silo, Serves: Relay.Probe(candidate.Silo, isStopping, _stopping.Token)))
+            .Select(candidate => (candidate.Silo, Serves: Relay.Probe(candidate.Silo, isStopping, Stopping)))
             .ToList();
         foreach (var (silo, serves) in probes)
         {

@@ -44,8 +44,10 @@ internal sealed class ServiceIdCheck(
             UnusedDirectories = deployment.ReplacedDirectories(),
             Generation = $"{Own} {_storeId}",
         };
-        var refusal = deployment.RefusalOf(start);
-        return refusal is null ? true : throw new OrleansConfigurationException($"Granary cannot start: {refusal}");
+        if (deployment.RefusalOf(start) is { } refusal)
+        {
+            throw new OrleansConfigurationException($"Granary cannot start: {refusal}");
+        }
     }
 
     private ValueTask<List<string>> FindServices(CancellationToken cancellationToken) => StoredServices

@@ -12,15 +12,13 @@ namespace Granary.Orleans.Clustering;
 internal sealed partial class ExitDetector(
     ClosedConnections connections, SiloChallenges challenges, IClusterMembershipService membership, IMembershipTable table,
     ILocalSiloDetails local, IOptions<ClusterMembershipOptions> options, IServiceProvider services, ILogger<ExitDetector> logger)
-    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    : SiloWorker
 {
     // A ping is lost if it is sent on the connection that is closing.
     private const int MaxPings = 3;
 
     private static readonly TimeSpan PingTimeout = TimeSpan.FromMilliseconds(300);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
-
-    private readonly CancellationTokenSource _stopping = new();
 
     // Each silo has at most one examination that runs, and one that waits for it. An examination takes seconds, and must not delay others.
     private Dictionary<SiloAddress, (Task Earlier, Task Latest)> _examinations = [];
@@ -32,9 +30,7 @@ internal sealed partial class ExitDetector(
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ExitDetector>();
     }
 
-    public void Participate(ISiloLifecycle observer) => StartStep.DetectExits.Run(observer, Start, _ => _stopping.CancelAsync());
-
-    public void Dispose() => _stopping.Cancel();
+    public override void Participate(ISiloLifecycle lifecycle) => StartStep.DetectExits.Run(lifecycle, Start, End);
 
     [LoggerMessage(1, LogLevel.Warning, "Declaring the silo {Silo} dead: its port is closed, and it does not respond through the store.")]
     private static partial void LogExited(ILogger logger, SiloAddress silo);
@@ -47,29 +43,13 @@ internal sealed partial class ExitDetector(
         // A clustering provider that was registered later replaces the table.
         if (table is GranaryMembershipTable)
         {
-            Repeat(stopping => challenges.Respond(local.SiloAddress, stopping));
-            Repeat(ExamineAfterNextClose);
+            var loop = new WorkerLoop(failure => LogFailed(logger, failure.Message)) { Interval = Pause, Retries = new(Pause, Pause) };
+            Begin(stopping => loop.Run(token => challenges.Respond(local.SiloAddress, token), stopping));
+            Begin(stopping => loop.Run(ExamineAfterNextClose, stopping));
         }
 
         return Task.CompletedTask;
     }
-
-    private void Repeat(Func<CancellationToken, Task> step) => Task.Run(async () =>
-    {
-        while (!_stopping.IsCancellationRequested)
-        {
-            try
-            {
-                await step(_stopping.Token);
-            }
-            catch (Exception exception) when (!_stopping.IsCancellationRequested)
-            {
-                LogFailed(logger, exception.Message);
-            }
-
-            await Task.Delay(Pause, _stopping.Token);
-        }
-    }).Ignore();
 
     // An inbound connection does not name its silo.
     private async Task ExamineAfterNextClose(CancellationToken cancellationToken)

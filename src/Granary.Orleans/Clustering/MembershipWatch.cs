@@ -11,65 +11,40 @@ namespace Granary.Orleans.Clustering;
 /// <summary>Makes the silo refresh its membership view as soon as the table changes, instead of at its next poll.</summary>
 internal sealed partial class MembershipWatch(
     IGranaryClient client, IOptions<ClusterOptions> cluster, IClusterMembershipService membership, IMembershipTable table,
-    OwnRowCheck ownRow, ILogger<MembershipWatch> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    OwnRowCheck ownRow, ILogger<MembershipWatch> logger) : SiloWorker
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+    public override void Participate(ISiloLifecycle lifecycle) => StartStep.WatchMembership.Run(lifecycle, Start, End);
 
-    private readonly CancellationTokenSource _ending = new();
-    private Task _watching = Task.CompletedTask;
-
-    public void Participate(ISiloLifecycle observer) => StartStep.WatchMembership.Run(observer,
-        _ =>
-        {
-            // A clustering provider that was registered later replaces the table.
-            if (table is GranaryMembershipTable own)
-            {
-                // A restore removes the row without an event, so the heartbeat finds that.
-                own.OnMissingRow = ownRow.Run;
-                _watching = Task.Run(Watch, CancellationToken.None);
-            }
-
-            return Task.CompletedTask;
-        },
-        async _ =>
-        {
-            await _ending.CancelAsync();
-            await _watching;
-        });
-
-    public void Dispose() => _ending.Dispose();
-
-    private async Task Watch()
+    private Task Start(CancellationToken cancellationToken)
     {
-        var version = new MembershipKeys(cluster.Value.ClusterId).Version;
-        while (!_ending.IsCancellationRequested)
+        // A clustering provider that was registered later replaces the table.
+        if (table is not GranaryMembershipTable own)
         {
-            try
+            return Task.CompletedTask;
+        }
+
+        // A restore removes the row without an event, so the heartbeat finds that.
+        own.OnMissingRow = ownRow.Run;
+
+        // After a failure, the silo still polls the table.
+        return Begin(stopping => new WorkerLoop(failure => LogBrokenOff(logger, failure)).Run(Watch, stopping));
+    }
+
+    private async Task Watch(CancellationToken stopping)
+    {
+        // The watch reports progress when it starts, so earlier changes are picked up too.
+        var version = new MembershipKeys(cluster.Value.ClusterId).Version;
+        await foreach (var update in client.WatchAsync(version, new WatchOptions { ReportProgress = true }, stopping))
+        {
+            if (update.Events is [.., { IsDeletion: false } last] && !update.Events.Any(static change => change.IsDeletion))
             {
-                // The watch reports progress when it starts, so earlier changes are picked up too.
-                await foreach (var update in client.WatchAsync(version, new WatchOptions { ReportProgress = true }, _ending.Token))
-                {
-                    if (update.Events is [.., { IsDeletion: false } last] && !update.Events.Any(static change => change.IsDeletion))
-                    {
-                        var written = long.Parse(last.Value.ToString(), CultureInfo.InvariantCulture);
-                        await membership.Refresh(new MembershipVersion(written), _ending.Token);
-                    }
-                    else
-                    {
-                        await ownRow.Run(_ending.Token);
-                        await membership.Refresh(default, _ending.Token);
-                    }
-                }
+                var written = long.Parse(last.Value.ToString(), CultureInfo.InvariantCulture);
+                await membership.Refresh(new MembershipVersion(written), stopping);
             }
-            catch (OperationCanceledException) when (_ending.IsCancellationRequested)
+            else
             {
-                return;
-            }
-            catch (Exception exception)
-            {
-                // The silo still polls the table in the meantime.
-                LogBrokenOff(logger, exception);
-                await Task.Delay(Pause, _ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await ownRow.Run(stopping);
+                await membership.Refresh(default, stopping);
             }
         }
     }

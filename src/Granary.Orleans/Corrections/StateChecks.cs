@@ -17,52 +17,30 @@ namespace Granary.Orleans.Corrections;
 /// <remarks>It changes no state. The console writes that itself, so its user's permissions apply.</remarks>
 internal sealed partial class StateChecks(
     IGranaryClient client, IOptions<ClusterOptions> cluster, StoredStates states, GrainModels models, IEnumerable<StateIndex> indexes,
-    IServiceProvider services, ILogger<StateChecks> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    IServiceProvider services, ILogger<StateChecks> logger) : SiloWorker
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(3);
 
     private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/checks/";
-    private readonly CancellationTokenSource _ending = new();
-    private Task _responding = Task.CompletedTask;
 
     private string Requests => $"{_prefix}requests/";
 
-    public void Participate(ISiloLifecycle observer) => StartStep.RespondToStateChecks.Run(observer, Start, Stop);
-
-    public void Dispose() => _ending.Dispose();
+    public override void Participate(ISiloLifecycle lifecycle) => StartStep.RespondToStateChecks.Run(lifecycle, Start, End);
 
     [LoggerMessage(1, LogLevel.Debug, "Cannot respond to the checks below {Prefix}; retrying: {Reason}")]
     private static partial void LogFailed(ILogger logger, string prefix, string reason);
 
     private Task Start(CancellationToken cancellationToken)
     {
-        var ending = _ending.Token;
-        _responding = Task.Run(() => RespondUntil(ending), CancellationToken.None);
-        return Task.CompletedTask;
+        var loop = new WorkerLoop(failure => LogFailed(logger, _prefix, failure.Message)) { Retries = new(RetryInterval, RetryInterval) };
+        return Begin(stopping => loop.Run(FollowRequests, stopping));
     }
 
-    private async Task Stop(CancellationToken cancellationToken)
+    private async Task FollowRequests(CancellationToken stopping)
     {
-        await _ending.CancelAsync();
-        await _responding.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    private async Task RespondUntil(CancellationToken ending)
-    {
-        while (!ending.IsCancellationRequested)
+        await foreach (var requests in client.FollowAsync(KeyRange.Prefix(Requests), stopping))
         {
-            try
-            {
-                await foreach (var requests in client.FollowAsync(KeyRange.Prefix(Requests), ending))
-                {
-                    await Task.WhenAll(requests.Pairs.Values.Select(request => Respond(request, ending)));
-                }
-            }
-            catch (Exception exception)
-            {
-                LogFailed(logger, _prefix, exception.Message);
-                await Task.Delay(RetryInterval, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
+            await Task.WhenAll(requests.Pairs.Values.Select(request => Respond(request, stopping)));
         }
     }
 

@@ -13,7 +13,7 @@ namespace Granary.Orleans.Due;
 internal sealed partial class ClockPoll(
     ClusterClock clock, ClockService.Client others, IClusterMembershipService membership, IClusterManifestProvider manifests,
     GrainInterfaceTypeResolver interfaces, ILocalSiloDetails local, ILogger<ClusterClock> logger)
-    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    : SiloWorker
 {
     private static readonly TimeSpan RoundInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ResponseTime = TimeSpan.FromSeconds(2);
@@ -22,10 +22,8 @@ internal sealed partial class ClockPoll(
     // Otherwise a silo with a wrong clock would decide when it is the last of its cluster to stop.
     private static readonly TimeSpan DepartedLifetime = TimeSpan.FromMinutes(1);
 
-    private readonly CancellationTokenSource _ending = new();
     private readonly MessageThrottle _reports = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private ClockVote[] _votes = [];
-    private Task _polling = Task.CompletedTask;
 
     public static void AddTo(IServiceCollection services)
     {
@@ -38,14 +36,7 @@ internal sealed partial class ClockPoll(
         }
     }
 
-    public void Participate(ISiloLifecycle observer) => StartStep.PollClocks.Run(observer, Start, Stop);
-
-    public void Dispose()
-    {
-        // A host can be disposed of without a stop.
-        _ending.Cancel();
-        _ending.Dispose();
-    }
+    public override void Participate(ISiloLifecycle lifecycle) => StartStep.PollClocks.Run(lifecycle, Start, End);
 
     [LoggerMessage(2, LogLevel.Error, "{Disagreement}")]
     private static partial void LogDisagreement(ILogger logger, string disagreement);
@@ -53,14 +44,7 @@ internal sealed partial class ClockPoll(
     private async Task Start(CancellationToken cancellationToken)
     {
         await Poll(cancellationToken);
-        var ending = _ending.Token;
-        _polling = Task.Run(() => Repeat(ending), CancellationToken.None);
-    }
-
-    private async Task Stop(CancellationToken cancellationToken)
-    {
-        await _ending.CancelAsync();
-        await _polling.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Begin(Repeat);
     }
 
     private async Task Repeat(CancellationToken cancellationToken)

@@ -49,23 +49,21 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
     [LoggerMessage(1, LogLevel.Warning, "Some of the {Keys} are overdue; retrying: {Reason}")]
     internal static partial void LogFailed(ILogger logger, string keys, string reason);
 
-    private async Task Repeat(Func<CancellationToken, Task> work, CancellationToken cancellationToken)
+    private Task Repeat(Func<CancellationToken, Task> work, CancellationToken cancellationToken)
     {
-        while (!cancellationToken.IsCancellationRequested)
+        // The providers report an outage of the store.
+        var loop = new WorkerLoop(failure => Report(failure is GranaryException { IsTransient: true } ? null : failure));
+        return loop.Run(Attempt, cancellationToken);
+
+        async Task Attempt(CancellationToken stopping)
         {
             try
             {
-                await work(cancellationToken);
+                await work(stopping);
             }
             catch (CompactedException)
             {
                 // The next attempt has a newer revision.
-            }
-            catch (Exception exception)
-            {
-                // The providers report an outage of the store.
-                Report(cancellationToken.IsCancellationRequested || exception is GranaryException { IsTransient: true } ? null : exception);
-                await Task.Delay(Second, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

@@ -25,32 +25,29 @@ internal sealed partial class IndexMaintenance(
     IEnumerable<StateIndex> indexes, IGranaryClient client, IndexKeys keys, StateFollower follower, EntryFollower entryFollower,
     IndexEntries entries, IndexDefinitions definitions, IndexReader reader, IServiceProvider services, IEnumerable<StateUpgrade> upgrades,
     ILogger<IndexMaintenance> logger)
-    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    : SiloWorker
 {
     private const int ConcurrentRepairs = 64;
 
     // A tick calls the store only if there is work.
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(100);
-    private static readonly Backoff Delays = new(Tick, TimeSpan.FromSeconds(10));
+    private static readonly Backoff Delays = new(2 * Tick, TimeSpan.FromSeconds(10));
 
     // A start replays the changes since the record. Without changes it advances too, so that no compaction passes it.
     private static readonly TimeSpan AdvanceInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan IdleInterval = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly CancellationTokenSource _stopping = new();
     private readonly MessageThrottle _failures = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private readonly TaskCompletionSource _active = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private Task? _running;
+    private bool _isMaintaining;
 
-    public void Participate(ISiloLifecycle observer)
+    public override void Participate(ISiloLifecycle lifecycle)
     {
-        StartStep.ChooseIndexes.Run(observer, Choose);
-        StartStep.MaintainIndexes.Run(observer, Start, Stop);
-        StartStep.CheckIndexes.Run(observer, _ => Task.FromResult(_active.TrySetResult()));
+        StartStep.ChooseIndexes.Run(lifecycle, Choose);
+        StartStep.MaintainIndexes.Run(lifecycle, Start, Stop);
+        StartStep.CheckIndexes.Run(lifecycle, _ => Task.FromResult(_active.TrySetResult()));
     }
-
-    public void Dispose() => _stopping.Cancel();
 
     [LoggerMessage(1, LogLevel.Warning, "Cannot complete the {Index}; retrying: {Reason}{Suppressed}")]
     private static partial void LogFailed(ILogger logger, StateIndex index, string reason, string suppressed);
@@ -82,8 +79,8 @@ internal sealed partial class IndexMaintenance(
     private async Task Start(CancellationToken cancellationToken)
     {
         await Retry(() => follower.Restart(compacted: 0, cancellationToken), cancellationToken);
-        var stopping = _stopping.Token;
-        _running = Task.Run(() => Task.WhenAll([follower.Run(stopping), .. indexes.Select(Maintain)]), CancellationToken.None);
+        _isMaintaining = true;
+        await Begin(stopping => Task.WhenAll([follower.Run(stopping), .. indexes.Select(Maintain)]));
         await Task.WhenAll(indexes.Select(index => Retry(() => AwaitBuilt(index, cancellationToken), cancellationToken)));
     }
 
@@ -129,7 +126,7 @@ internal sealed partial class IndexMaintenance(
 
     private async Task Stop(CancellationToken cancellationToken)
     {
-        if (_running is null)
+        if (!_isMaintaining)
         {
             return;
         }
@@ -140,8 +137,7 @@ internal sealed partial class IndexMaintenance(
         Task advancing = Task.WhenAll(
             indexes.Select(index => Task.Run(() => TryAdvance(index, TimeSpan.Zero, timeout.Token), timeout.Token)));
         await advancing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _stopping.CancelAsync();
-        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await End(CancellationToken.None);
     }
 
     private Task Maintain(StateIndex index)
@@ -250,24 +246,16 @@ internal sealed partial class IndexMaintenance(
         });
     }
 
-    private async Task Repeat(StateIndex index, Func<StateIndex, CancellationToken, Task> step)
+    private Task Repeat(StateIndex index, Func<StateIndex, CancellationToken, Task> step)
     {
-        var stopping = _stopping.Token;
-        for (var failures = 0; ; await Task.Delay(Delays.After(failures + 1), stopping))
+        return new WorkerLoop(Report) { Interval = Tick, Retries = Delays }.Run(stopping => step(index, stopping), Stopping);
+
+        void Report(Exception failure)
         {
-            try
+            index.Changes.Failure = failure.Message;
+            if (_failures.TryPass(out var suppressed))
             {
-                await step(index, stopping);
-                failures = 0;
-            }
-            catch (Exception exception) when (!stopping.IsCancellationRequested)
-            {
-                failures++;
-                index.Changes.Failure = exception.Message;
-                if (_failures.TryPass(out var suppressed))
-                {
-                    LogFailed(logger, index, exception.Message, suppressed);
-                }
+                LogFailed(logger, index, failure.Message, suppressed);
             }
         }
     }

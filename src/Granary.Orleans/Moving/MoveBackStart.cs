@@ -70,7 +70,12 @@ internal sealed partial class MoveBackStart(
             {
                 // Another silo may have completed the copy, and be publishing.
                 _isPending = (await Judge(cancellationToken)).Providers.Exists(IsPending);
-                return _isPending ? throw new OrleansConfigurationException(queued) : true;
+                if (_isPending)
+                {
+                    throw new OrleansConfigurationException(queued);
+                }
+
+                return;
             }
 
             // Its row in the old membership table is no sign of a rollback.

@@ -22,21 +22,16 @@ internal sealed partial class MoveInStart(
     OldSiloMonitor monitor,
     ReminderCopy reminders,
     IOptions<ClusterMembershipOptions> membership,
-    ILogger<MoveInStart> logger) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    ILogger<MoveInStart> logger) : SiloWorker
 {
-    private readonly CancellationTokenSource _stopping = new();
-    private Task _monitoring = Task.CompletedTask;
-
     /// <summary>Whether this silo has been admitted, so that it may move states.</summary>
     public bool HasStarted { get; private set; }
 
-    public void Participate(ISiloLifecycle lifecycle)
+    public override void Participate(ISiloLifecycle lifecycle)
     {
         MoveObstacles.Refuse([.. obstacles.OfProviders(), .. obstacles.OfSerializers()]);
         StartStep.CheckMove.Run(lifecycle, Start, Stop);
     }
-
-    public void Dispose() => _stopping.Dispose();
 
     [LoggerMessage(3, LogLevel.Warning, "Attempt {Attempt} of the move has deleted the outdated data in Granary: {Providers}.")]
     private static partial void LogStartedOver(ILogger logger, int attempt, string providers);
@@ -46,15 +41,13 @@ internal sealed partial class MoveInStart(
         var retryTime = membership.Value.MaxJoinAttemptTime;
         await StartRetries.Run(() => Prepare(cancellationToken), StartRetries.IsOutage, retryTime, logger, cancellationToken);
         HasStarted = true;
-        _monitoring = options.IsRehearsal ? _monitoring : Task.Run(() => monitor.Run(_stopping.Token), CancellationToken.None);
+        if (!options.IsRehearsal)
+        {
+            await Begin(monitor.Run);
+        }
     }
 
-    private async Task Stop(CancellationToken cancellationToken)
-    {
-        await _stopping.CancelAsync();
-        await reminders.Stop(cancellationToken);
-        await _monitoring.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
+    private Task Stop(CancellationToken cancellationToken) => Task.WhenAll(End(cancellationToken), reminders.Stop(cancellationToken));
 
     private async Task Prepare(CancellationToken cancellationToken)
     {

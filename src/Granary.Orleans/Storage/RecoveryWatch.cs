@@ -18,17 +18,14 @@ namespace Granary.Orleans.Storage;
 /// </remarks>
 internal sealed partial class RecoveryWatch(
     IGranaryClient client, IOptions<ClusterOptions> cluster, StoreResets resets, ILogger<RecoveryWatch> logger)
-    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    : SiloWorker
 {
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
     private static readonly DeactivationReason Reason = new(DeactivationReasonCode.ApplicationRequested, "Its state was recovered.");
 
     private readonly string _key = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + RecoveryNotice.Name;
-    private readonly CancellationTokenSource _ending = new();
 
     // That of the first read; null if it has succeeded.
     private readonly TaskCompletionSource<Exception?> _firstFailure = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private Task _watching = Task.CompletedTask;
 
     // The version of the last notice; 0 while there is none, and null before the first read.
     private long? _version;
@@ -39,9 +36,7 @@ internal sealed partial class RecoveryWatch(
         services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, RecoveryWatch>());
     }
 
-    public void Participate(ISiloLifecycle observer) => StartStep.WatchRecoveries.Run(observer, Start, Stop);
-
-    public void Dispose() => _ending.Dispose();
+    public override void Participate(ISiloLifecycle lifecycle) => StartStep.WatchRecoveries.Run(lifecycle, Start, End);
 
     [LoggerMessage(1, LogLevel.Information, "Deactivating {Grain}, because a recovery has replaced its state")]
     private static partial void LogDeactivating(ILogger logger, GrainId grain);
@@ -54,40 +49,32 @@ internal sealed partial class RecoveryWatch(
 
     private async Task Start(CancellationToken cancellationToken)
     {
-        _watching = Task.Run(WatchUntilEnd, CancellationToken.None);
+        await Begin(WatchUntil);
         if (await _firstFailure.Task.WaitAsync(cancellationToken) is GranaryException { StatusCode: StatusCode.PermissionDenied } denied)
         {
-            await Stop(cancellationToken);
+            await End(cancellationToken);
             throw new OrleansConfigurationException(
                 $"The silo's user may not read {_key}, so grains would keep a state that a recovery replaces. Grant that.", denied);
         }
     }
 
-    private async Task Stop(CancellationToken cancellationToken)
+    private Task WatchUntil(CancellationToken stopping)
     {
-        await _ending.CancelAsync();
-        await _watching;
-    }
-
-    private async Task WatchUntilEnd()
-    {
-        var ending = _ending.Token;
         var epoch = resets.Epoch;
-        while (!ending.IsCancellationRequested)
+        return new WorkerLoop(Report).Run(WatchEpoch, stopping);
+
+        Task WatchEpoch(CancellationToken cancellationToken)
         {
-            try
-            {
-                // A reset has deactivated all grains, and the versions of the notice start again.
-                _version = epoch.HasEnded ? null : _version;
-                epoch = resets.Epoch;
-                await Watch(epoch, ending);
-            }
-            catch (Exception exception)
-            {
-                _firstFailure.TrySetResult(exception);
-                LogFailed(logger, _key, exception.Message);
-                await Task.Delay(RetryInterval, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
+            // A reset has deactivated all grains, and the versions of the notice start again.
+            _version = epoch.HasEnded ? null : _version;
+            epoch = resets.Epoch;
+            return Watch(epoch, cancellationToken);
+        }
+
+        void Report(Exception failure)
+        {
+            _firstFailure.TrySetResult(failure);
+            LogFailed(logger, _key, failure.Message);
         }
     }
 

@@ -14,28 +14,25 @@ namespace Granary.Orleans.Streams;
 /// <summary>Delivers the changes of a store elsewhere to the application's grains, with a new agent after each reset of it.</summary>
 internal sealed partial class RemoteDelivery(
     ClientStreamStore store, ImplicitBindings bindings, IServiceProvider services, ILogger<RemoteDelivery> logger)
-    : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+    : SiloWorker
 {
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(5));
 
-    private readonly CancellationTokenSource _stopping = new();
     private readonly SubscriptionRegistry _registry = ActivatorUtilities.CreateInstance<SubscriptionRegistry>(services, store);
     private readonly SubscriptionMetrics _metrics = ActivatorUtilities.CreateInstance<SubscriptionMetrics>(services);
-    private Task _delivering = Task.CompletedTask;
 
     /// <summary>The latest agent; null until the first has started.</summary>
     public DeliveryAgent? Agent { get; private set; }
 
-    public void Participate(ISiloLifecycle lifecycle)
+    public override void Participate(ISiloLifecycle lifecycle)
     {
         StartStep.RecordKeySubscriptions.RunWithRetries(lifecycle, token => Prepare(isStart: true, token), logger);
         if (!services.GetRequiredService<DeliveryChoice>().IsPaused)
         {
-            StartStep.DeliverKeyChanges.Run(lifecycle, Start, Stop);
+            // An agent writes its last checkpoints even if the stop has timed out.
+            StartStep.DeliverKeyChanges.Run(lifecycle, _ => Begin(Run), _ => End(CancellationToken.None));
         }
     }
-
-    public void Dispose() => _stopping.Cancel();
 
     [LoggerMessage(1, LogLevel.Warning, "Cannot deliver the subscriptions to keys; retrying.")]
     private static partial void LogFailed(ILogger logger, Exception exception);
@@ -56,23 +53,13 @@ internal sealed partial class RemoteDelivery(
         }
     }
 
-    private Task Start(CancellationToken cancellationToken)
-    {
-        _delivering = Task.Run(() => Run(_stopping.Token), CancellationToken.None);
-        return Task.CompletedTask;
-    }
-
-    private async Task Stop(CancellationToken cancellationToken)
-    {
-        await _stopping.CancelAsync();
-        await _delivering.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    private async Task Run(CancellationToken cancellationToken)
+    private Task Run(CancellationToken stopping)
     {
         // The explicit subscriptions from before a reset, until that is recorded.
         Subscription[]? beforeReset = null;
-        for (var failures = 1; !cancellationToken.IsCancellationRequested; failures++)
+        return new WorkerLoop(failure => LogFailed(logger, failure)) { Retries = Delays }.Run(DeliverUntilReset, stopping);
+
+        async Task DeliverUntilReset(CancellationToken cancellationToken)
         {
             try
             {
@@ -87,11 +74,6 @@ internal sealed partial class RemoteDelivery(
             catch (StoreResetException)
             {
                 beforeReset = Agent!.ListSubscriptions();
-            }
-            catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
-            {
-                LogFailed(logger, exception);
-                await Task.Delay(Delays.After(failures), cancellationToken);
             }
         }
     }

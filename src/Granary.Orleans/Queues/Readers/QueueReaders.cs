@@ -20,8 +20,6 @@ internal sealed partial class QueueReaders(
     [ServiceKey] string name, StoreResets resets, SubscriberRecords records, IOptionsMonitor<StreamLifecycleOptions> lifecycles,
     IServiceProvider host) : ILifecycleParticipant<ISiloLifecycle>, IStreamQueueBalanceListener, IControllable
 {
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
-
     private readonly QueueServices _services = host.GetRequiredKeyedService<QueueServices>(name);
     private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private readonly Lock _gate = new();
@@ -97,25 +95,26 @@ internal sealed partial class QueueReaders(
     private async Task Read(int queue, Task? previous, CancellationToken stopping)
     {
         await (previous ?? Task.CompletedTask);
-        while (!stopping.IsCancellationRequested)
+        await new WorkerLoop(Report).Run(ReadEpoch, stopping);
+
+        async Task ReadEpoch(CancellationToken cancellationToken)
         {
             var epoch = resets.Epoch;
             try
             {
-                await new QueueReader(_services, queue, records, epoch, host).Run(stopping);
+                await new QueueReader(_services, queue, records, epoch, host).Run(cancellationToken);
             }
-            catch (Exception exception) when (exception is CompactedException || epoch.HasEnded || stopping.IsCancellationRequested)
+            catch (Exception exception) when (exception is CompactedException || epoch.HasEnded)
             {
                 // An entry exists until it is delivered, so nothing is missed.
             }
-            catch (Exception exception)
-            {
-                if (_warnings.TryPass())
-                {
-                    LogFailed(_services.Logger, queue, name, exception.Message);
-                }
+        }
 
-                await Task.Delay(RetryInterval, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        void Report(Exception failure)
+        {
+            if (_warnings.TryPass())
+            {
+                LogFailed(_services.Logger, queue, name, failure.Message);
             }
         }
     }
