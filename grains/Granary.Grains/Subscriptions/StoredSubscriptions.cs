@@ -11,7 +11,7 @@ namespace Granary.Grains.Subscriptions;
 /// <summary>Finds what applications have stored about their subscriptions to a store's keys, also those that are not running.</summary>
 public sealed class StoredSubscriptions(IKeyspaceView view)
 {
-    private const string Root = "orleans/";
+    private const string Root = OrleansKeys.Prefix;
     private const int MaxServices = 200;
 
     private static readonly string[] Folders = ["streams/implicit/", "streams/subscriptions/", "subscriptions/"];

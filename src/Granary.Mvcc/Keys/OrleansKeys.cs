@@ -2,16 +2,49 @@ using Google.Protobuf;
 
 namespace Granary.Mvcc.Keys;
 
-/// <summary>Recognizes the keys of an Orleans application that matter to the server. The names in them are escaped.</summary>
+/// <summary>The layout of an Orleans application's keys: <c>orleans/ID/FOLDER/</c>. The names in them are escaped.</summary>
+/// <remarks>The ID is that of the service, or of the cluster. Each folder's owner names the keys below it.</remarks>
 public static class OrleansKeys
 {
+    public const string Prefix = "orleans/";
+
     // The state's type, the index's name and the hash of its definition.
     private const int IndexIdSegments = 3;
 
-    public static ByteString Root { get; } = ByteString.CopyFromUtf8("orleans/");
+    public static ByteString Root { get; } = ByteString.CopyFromUtf8(Prefix);
 
     /// <summary>The key that each restore of an application's store writes, directly after it has raised the revision.</summary>
-    public static ByteString Restored { get; } = ByteString.CopyFromUtf8("orleans/granary/restored");
+    public static ByteString Restored { get; } = ByteString.CopyFromUtf8(Of("granary") + "restored");
+
+    public static string Of(string id) => $"{Prefix}{Uri.EscapeDataString(id)}/";
+
+    public static string Membership(string clusterId) => Of(clusterId) + "membership/";
+
+    public static string Directories(string clusterId) => Of(clusterId) + "directory/";
+
+    public static string Storage(string serviceId) => Of(serviceId) + "storage/";
+
+    public static string Reminders(string serviceId) => Of(serviceId) + "reminders/";
+
+    public static string Indexes(string serviceId) => Of(serviceId) + "indexes/";
+
+    public static string Queues(string serviceId) => Of(serviceId) + "queues/";
+
+    public static string Failures(string serviceId) => Of(serviceId) + "failures/";
+
+    public static string DueItems(string serviceId) => Of(serviceId) + "due/items/";
+
+    public static string DueTimes(string serviceId) => Of(serviceId) + "due/times/";
+
+    public static string Subscribers(string serviceId) => Of(serviceId) + "subscribers/";
+
+    public static string Leases(string serviceId) => Of(serviceId) + "leases/";
+
+    public static string Model(string serviceId) => Of(serviceId) + "model/";
+
+    public static string Checks(string serviceId) => Of(serviceId) + "checks/";
+
+    public static string Move(string serviceId) => Of(serviceId) + "move/";
 
     /// <summary>Whether even an idle application overwrites a key: a heartbeat, a checkpoint, or an index's records or mark.</summary>
     public static bool IsBookkeeping(ReadOnlySpan<byte> key)
@@ -32,7 +65,7 @@ public static class OrleansKeys
     }
 
     // What follows the service's or the cluster's ID.
-    private static ReadOnlySpan<byte> InApplication(ReadOnlySpan<byte> key) => key.StartsWith("orleans/"u8) ? Skip(key, 2) : [];
+    private static ReadOnlySpan<byte> InApplication(ReadOnlySpan<byte> key) => key.StartsWith(Root.Span) ? Skip(key, 2) : [];
 
     private static ReadOnlySpan<byte> Skip(ReadOnlySpan<byte> key, int segments)
     {

@@ -58,8 +58,8 @@ internal sealed class ServiceIdCheck(
 
     private async Task<bool> HasState(string service, CancellationToken cancellationToken)
     {
-        var prefixes = OtherFolders.Select(folder => $"{StoredServices.Root}{Uri.EscapeDataString(service)}/{folder}/")
-            .Prepend(GranaryGrainStorage.PrefixOf(service));
+        var prefixes = OtherFolders.Select(folder => $"{OrleansKeys.Of(service)}{folder}/")
+            .Prepend(OrleansKeys.Storage(service));
         var found = await Task.WhenAll(prefixes.Select(prefix => FirstKeyIn(KeyRange.Prefix(prefix), cancellationToken)));
         return Array.Exists(found, static key => key is not null);
     }

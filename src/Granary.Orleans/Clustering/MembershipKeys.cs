@@ -10,7 +10,7 @@ namespace Granary.Orleans.Clustering;
 /// </summary>
 internal sealed class MembershipKeys(string clusterId)
 {
-    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(clusterId)}/membership/";
+    private readonly string _prefix = OrleansKeys.Membership(clusterId);
 
     public KeyRange All => KeyRange.Prefix(_prefix);
 

@@ -21,7 +21,7 @@ internal sealed partial class StateChecks(
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(3);
 
-    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/checks/";
+    private readonly string _prefix = OrleansKeys.Checks(cluster.Value.ServiceId);
 
     private string Requests => $"{_prefix}requests/";
 
@@ -52,7 +52,7 @@ internal sealed partial class StateChecks(
             return;
         }
 
-        Bytes key = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + path;
+        Bytes key = OrleansKeys.Storage(cluster.Value.ServiceId) + path;
         if (states.Parse(key) is not { } address || models.StateOf(address.Grain, address.Storage.Name, address.StateName) is not { } state)
         {
             return;

@@ -25,7 +25,7 @@ internal sealed partial class GranaryGrainDirectory(
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
 
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
-    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ClusterId)}/directory/{Uri.EscapeDataString(name)}/";
+    private readonly string _prefix = $"{OrleansKeys.Directories(cluster.Value.ClusterId)}{Uri.EscapeDataString(name)}/";
 
     public Task<GrainAddress?> Register(GrainAddress address) => Register(address, previousAddress: null, CancellationToken.None);
 

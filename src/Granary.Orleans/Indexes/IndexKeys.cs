@@ -12,16 +12,16 @@ internal sealed class IndexKeys(IOptions<ClusterOptions> cluster)
 {
     private readonly ConcurrentDictionary<StateIndex, string> _prefixes = new();
 
-    public string Prefix { get; } = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/indexes/";
+    public string Prefix { get; } = OrleansKeys.Indexes(cluster.Value.ServiceId);
 
     /// <summary>The prefix of all of the service's states.</summary>
-    public Bytes States { get; } = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId);
+    public Bytes States { get; } = OrleansKeys.Storage(cluster.Value.ServiceId);
 
     /// <summary>A txn that maintains indexes puts this key, with their tags. A watch of the states therefore gets it.</summary>
-    public Bytes Mark { get; } = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + "!indexed";
+    public Bytes Mark { get; } = OrleansKeys.Storage(cluster.Value.ServiceId) + "!indexed";
 
     /// <summary>A recovery from a backup writes this key with the states. A mark that it restores with them means nothing.</summary>
-    public Bytes Recoveries { get; } = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + RecoveryNotice.Name;
+    public Bytes Recoveries { get; } = OrleansKeys.Storage(cluster.Value.ServiceId) + RecoveryNotice.Name;
 
     /// <summary>Returns the prefix of all definitions of an index.</summary>
     public string AllDefinitions(Type stateType, string name) =>

@@ -13,7 +13,7 @@ namespace Granary.Orleans.Leases;
 /// </summary>
 internal sealed class GranaryLeaseProvider(IGranaryClient client, IOptions<ClusterOptions> cluster) : ILeaseProvider
 {
-    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/leases/";
+    private readonly string _prefix = OrleansKeys.Leases(cluster.Value.ServiceId);
 
     // The lease IDs that this silo could not renew, by key. Orleans stops using such a lease, but does not release it.
     private readonly ConcurrentDictionary<string, long> _givenUp = new();

@@ -13,7 +13,7 @@ internal sealed class AffectedData(IGranaryClient client, StoredStates states, I
 {
     private static readonly RangeOptions First = new() { Limit = 1, KeysOnly = true, OmitsCount = true };
 
-    private readonly string _service = $"{StoredServices.Root}{Uri.EscapeDataString(cluster.Value.ServiceId)}/";
+    private readonly string _service = OrleansKeys.Of(cluster.Value.ServiceId);
     private readonly Dictionary<string, bool> _found = [];
 
     /// <summary>Returns the differences for which there is data.</summary>

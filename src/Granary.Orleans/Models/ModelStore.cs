@@ -14,7 +14,7 @@ internal sealed class ModelStore(IGranaryClient client, IOptions<ClusterOptions>
     private const int MaxOperations = 64;
     private const int MaxBytes = 256 << 10;
 
-    public string Prefix { get; } = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/model/";
+    public string Prefix { get; } = OrleansKeys.Model(cluster.Value.ServiceId);
 
     private string Classes => $"{Prefix}classes/";
 

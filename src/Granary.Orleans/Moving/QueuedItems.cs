@@ -19,8 +19,8 @@ internal static class QueuedItems
             return null;
         }
 
-        var item = await First(client, $"{keys.Service}queues/", IsItemOrDeadLetter, cancellationToken)
-            ?? await First(client, $"{keys.Service}due/items/", static _ => true, cancellationToken);
+        var item = await First(client, OrleansKeys.Queues(keys.ServiceId), IsItemOrDeadLetter, cancellationToken)
+            ?? await First(client, OrleansKeys.DueItems(keys.ServiceId), static _ => true, cancellationToken);
         return item is null ? null
             : $"Stream items or dead letters would stay behind in {store}, such as {item}. Start the application as it was, let its " +
             $"streams drain, and redeliver or delete the dead letters. To give them up, {GranaryMoveOptions.RemedyOf(Entry)}.";

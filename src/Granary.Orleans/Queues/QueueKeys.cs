@@ -14,13 +14,13 @@ internal sealed class QueueKeys(string serviceId, string provider)
     // A version 7 GUID starts with the milliseconds since 1970.
     private const int TimeLength = 12;
 
-    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(serviceId)}/queues/{Uri.EscapeDataString(provider)}/";
+    private readonly string _prefix = $"{OrleansKeys.Queues(serviceId)}{Uri.EscapeDataString(provider)}/";
 
     /// <summary>The keys of all of the service's providers.</summary>
-    public KeyRange OfService { get; } = KeyRange.Prefix($"orleans/{Uri.EscapeDataString(serviceId)}/queues/");
+    public KeyRange OfService { get; } = KeyRange.Prefix(OrleansKeys.Queues(serviceId));
 
     /// <summary>The time keys of all of the service's scheduled items.</summary>
-    public KeyRange TimesOfService { get; } = KeyRange.Prefix($"orleans/{Uri.EscapeDataString(serviceId)}/due/times/");
+    public KeyRange TimesOfService { get; } = KeyRange.Prefix(OrleansKeys.DueTimes(serviceId));
 
     public string QueueCount => $"{_prefix}count";
 
@@ -29,7 +29,7 @@ internal sealed class QueueKeys(string serviceId, string provider)
     public string DeadLetters => $"{_prefix}dead/";
 
     /// <summary>The prefix of each queue's <see cref="StoredFailures"/>. They do not count as a backlog.</summary>
-    public string Failures { get; } = $"orleans/{Uri.EscapeDataString(serviceId)}/failures/{Uri.EscapeDataString(provider)}/";
+    public string Failures { get; } = $"{OrleansKeys.Failures(serviceId)}{Uri.EscapeDataString(provider)}/";
 
     /// <summary>The entries and checkpoints of all queues. A colon is the character after the digits.</summary>
     public KeyRange Entries => KeyRange.Between($"{_prefix}0", $"{_prefix}:");

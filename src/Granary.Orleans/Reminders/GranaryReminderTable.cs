@@ -15,7 +15,7 @@ namespace Granary.Orleans.Reminders;
 internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<ClusterOptions> cluster, StoreFaultLog faults) : IReminderTable
 {
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
-    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/reminders/";
+    private readonly string _prefix = OrleansKeys.Reminders(cluster.Value.ServiceId);
 
     public Task<ReminderTableData> ReadRows(GrainId grainId) => ReadRows(grainId, CancellationToken.None);
 

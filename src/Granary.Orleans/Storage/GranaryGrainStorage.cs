@@ -27,12 +27,9 @@ internal sealed class GranaryGrainStorage(
     public string Name => name;
 
     /// <summary>The prefix of this provider's keys.</summary>
-    public string Prefix { get; } = $"{PrefixOf(cluster.Value.ServiceId)}{Uri.EscapeDataString(name)}/";
+    public string Prefix { get; } = $"{OrleansKeys.Storage(cluster.Value.ServiceId)}{Uri.EscapeDataString(name)}/";
 
     private StateChunks Chunks => field ??= new StateChunks(client, Prefix, options.PieceBytes);
-
-    /// <summary>Returns the prefix of all grain state of a service.</summary>
-    public static string PrefixOf(string serviceId) => $"orleans/{Uri.EscapeDataString(serviceId)}/storage/";
 
     /// <summary>Gives a grain's state object what was read, or a new state.</summary>
     public static void Fill<T>(IGrainState<T> grainState, T? content)

@@ -22,7 +22,7 @@ internal sealed partial class RecoveryWatch(
 {
     private static readonly DeactivationReason Reason = new(DeactivationReasonCode.ApplicationRequested, "Its state was recovered.");
 
-    private readonly string _key = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId) + RecoveryNotice.Name;
+    private readonly string _key = OrleansKeys.Storage(cluster.Value.ServiceId) + RecoveryNotice.Name;
 
     // That of the first read; null if it has succeeded.
     private readonly TaskCompletionSource<Exception?> _firstFailure = new(TaskCreationOptions.RunContinuationsAsynchronously);

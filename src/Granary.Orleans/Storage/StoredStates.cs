@@ -13,7 +13,7 @@ internal sealed class StoredStates(
 {
     public const string Suffix = "/state";
 
-    private readonly string _prefix = GranaryGrainStorage.PrefixOf(cluster.Value.ServiceId);
+    private readonly string _prefix = OrleansKeys.Storage(cluster.Value.ServiceId);
     private readonly ConcurrentDictionary<string, GranaryGrainStorage> _readers = new();
 
     /// <inheritdoc cref="IMoveStatus.Obstacle"/>

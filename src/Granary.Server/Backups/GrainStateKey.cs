@@ -44,7 +44,7 @@ internal sealed partial record GrainStateKey(string Storage, string Provider, st
         KeyRange.OfPrefix(ByteString.CopyFromUtf8($"{Storage}{Provider}/pieces/{reference.ToStringUtf8().Split(' ')[0]}/"));
 
     private static Match Find(Regex pattern, ByteString key) =>
-        key.Span.StartsWith("orleans/"u8) && Utf8.IsValid(key.Span) ? pattern.Match(key.ToStringUtf8()) : Match.Empty;
+        key.Span.StartsWith(OrleansKeys.Root.Span) && Utf8.IsValid(key.Span) ? pattern.Match(key.ToStringUtf8()) : Match.Empty;
 
     [GeneratedRegex($@"{StoragePattern}{GrainPattern}state\z", RegexOptions.Singleline)]
     private static partial Regex State();

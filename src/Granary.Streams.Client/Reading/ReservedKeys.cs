@@ -7,7 +7,7 @@ namespace Granary.Streams.Reading;
 internal sealed class ReservedKeys(string root)
 {
     /// <summary>The keys of a store's first service, which is the only one whose silos can have replicas.</summary>
-    public static readonly ReservedKeys Default = new("orleans/granary/streams/");
+    public static readonly ReservedKeys Default = OfService("granary");
 
     private readonly ByteString _root = ByteString.CopyFromUtf8(root);
 
@@ -34,7 +34,7 @@ internal sealed class ReservedKeys(string root)
     public KeyRange AllSubscriptions => Under(Subscriptions);
 
     /// <param name="segment">The escaped ID of the service.</param>
-    public static ReservedKeys OfService(string segment) => new($"orleans/{segment}/streams/");
+    public static ReservedKeys OfService(string segment) => new($"{OrleansKeys.Prefix}{segment}/streams/");
 
     public static KeyRange Under(string prefix) => KeyRange.OfPrefix(ByteString.CopyFromUtf8(prefix));
 

@@ -1,4 +1,5 @@
 using System.Text;
+using Granary.Mvcc.Keys;
 using Granary.Streams.Reading;
 using Orleans.Runtime;
 
@@ -10,7 +11,7 @@ internal sealed class OwnState(string serviceId, GrainId grain)
     // The slashes in storage/PROVIDER/STATE.
     private const int FolderSlashes = 2;
 
-    private readonly byte[] _service = Encoding.UTF8.GetBytes($"orleans/{Uri.EscapeDataString(serviceId)}/");
+    private readonly byte[] _service = Encoding.UTF8.GetBytes(OrleansKeys.Of(serviceId));
     private readonly byte[] _grain = Encoding.UTF8.GetBytes($"/{grain}/");
 
     /// <summary>Returns null if a prefix has none of these keys.</summary>

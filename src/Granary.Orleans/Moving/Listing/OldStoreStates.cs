@@ -27,7 +27,7 @@ internal sealed class OldStoreStates(ListedStorage storage, IGranaryClient clien
     public override IAsyncEnumerable<string> Services(CancellationToken cancellationToken)
     {
         return StoredServices.Ids(FirstKeyIn)
-            .Where(async (service, _) => await FirstKeyIn(KeyRange.Prefix(GranaryGrainStorage.PrefixOf(service))) is not null);
+            .Where(async (service, _) => await FirstKeyIn(KeyRange.Prefix(OrleansKeys.Storage(service))) is not null);
 
         async Task<string?> FirstKeyIn(KeyRange keys)
         {

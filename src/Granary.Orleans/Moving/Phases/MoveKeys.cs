@@ -12,7 +12,9 @@ internal sealed class MoveKeys(IOptions<ClusterOptions> cluster)
     public const string MovedIn = "in";
     public const string MovedBack = "back";
 
-    public string Service { get; } = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/";
+    public string ServiceId => cluster.Value.ServiceId;
+
+    public string Service { get; } = OrleansKeys.Of(cluster.Value.ServiceId);
 
     /// <summary>All keys of the move except the tombstones.</summary>
     public KeyRange[] Progress =>
@@ -43,9 +45,9 @@ internal sealed class MoveKeys(IOptions<ClusterOptions> cluster)
     public string Exclusions => $"{Prefix}excluded/";
 
     /// <summary>The entries of Granary's grain directories.</summary>
-    public KeyRange Directories => KeyRange.Prefix($"orleans/{Uri.EscapeDataString(cluster.Value.ClusterId)}/directory/");
+    public KeyRange Directories => KeyRange.Prefix(OrleansKeys.Directories(cluster.Value.ClusterId));
 
-    private string Prefix => field ??= $"{Service}move/";
+    private string Prefix => field ??= OrleansKeys.Move(cluster.Value.ServiceId);
 
     private string Tombstones => field ??= $"{Prefix}cleared/";
 

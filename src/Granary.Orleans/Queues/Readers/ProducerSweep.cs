@@ -51,7 +51,7 @@ internal sealed partial class ProducerSweep(QueueServices services, Subscription
         var registry = subscriptions.PubSub;
         var hasAgents = false;
         var serviceId = host.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
-        var prefix = $"{GranaryGrainStorage.PrefixOf(serviceId)}{Uri.EscapeDataString(registry.StorageName)}/{PubSubRecords.StateName}/";
+        var prefix = $"{OrleansKeys.Storage(serviceId)}{Uri.EscapeDataString(registry.StorageName)}/{PubSubRecords.StateName}/";
         var rest = KeyRange.Prefix(prefix + registry.GrainIdPrefix);
         while (await services.Client.RangeAsync(rest, Page, cancellationToken) is { KeyValues: [.., var last] states })
         {

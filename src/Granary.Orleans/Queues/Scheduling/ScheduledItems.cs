@@ -17,13 +17,13 @@ internal sealed class ScheduledItems(QueueServices services, string serviceId) :
 {
     private const char TimeEnd = '!';
 
-    private readonly string _items = $"orleans/{Uri.EscapeDataString(serviceId)}/due/items/{Uri.EscapeDataString(services.Name)}/";
+    private readonly string _items = $"{OrleansKeys.DueItems(serviceId)}{Uri.EscapeDataString(services.Name)}/";
     private readonly StoreBatcher _batcher = StoreBatcher.Of(services.Client);
     private DueStreams? _due;
 
     public string Description => $"scheduled items of '{services.Name}'";
 
-    public Bytes Prefix { get; } = $"orleans/{Uri.EscapeDataString(serviceId)}/due/times/{Uri.EscapeDataString(services.Name)}/";
+    public Bytes Prefix { get; } = $"{OrleansKeys.DueTimes(serviceId)}{Uri.EscapeDataString(services.Name)}/";
 
     /// <param name="stream">The item's stream.</param>
     /// <param name="message">The item, or null for a cancellation.</param>

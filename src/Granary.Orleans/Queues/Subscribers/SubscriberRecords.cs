@@ -16,7 +16,7 @@ namespace Granary.Orleans.Queues.Subscribers;
 internal sealed class SubscriberRecords(
     IGranaryClient client, IOptions<ClusterOptions> cluster, IClusterManifestProvider manifests, StoreResets resets, IServiceProvider host)
 {
-    private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/subscribers/";
+    private readonly string _prefix = OrleansKeys.Subscribers(cluster.Value.ServiceId);
     private readonly Lock _gate = new();
     private volatile Dictionary<GrainType, SubscriberRecord> _stored = [];
     private volatile SubscriberClasses? _classes;
