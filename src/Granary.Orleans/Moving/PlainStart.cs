@@ -26,7 +26,7 @@ internal sealed class PlainStart(IOptions<ClusterMembershipOptions> membership, 
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        if (services.GetService<MovedStorages>() is null)
+        if (services.GetService<OwnMoveCheck>() is null)
         {
             StartStep.CheckMove.Run(lifecycle, token =>
                 StartRetries.Run(() => Check(token), StartRetries.IsOutage, membership.Value.MaxJoinAttemptTime, logger, token));
@@ -50,3 +50,6 @@ internal sealed class PlainStart(IOptions<ClusterMembershipOptions> membership, 
         await services.GetRequiredService<StartVerdicts>().Judge(progress, ProviderRole.Granary, moved: [], cancellationToken);
     }
 }
+
+/// <summary>Is registered by a silo that moves, whose own start takes the place of <see cref="PlainStart"/>.</summary>
+internal sealed class OwnMoveCheck;

@@ -1,6 +1,5 @@
 using Granary.Client;
 using Granary.Orleans.Grains;
-using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Reminders;
 using Granary.Orleans.Storage;
@@ -53,9 +52,10 @@ internal sealed class StartVerdicts(IServiceCollection registrations, IGranaryCl
     /// <summary>Returns the storages whose states are in neither Granary nor memory, and that do not move.</summary>
     public IEnumerable<MovedData> Excluded(IReadOnlyList<MovedData> moved) => Known().Except(moved).Where(data => data.Storage is { } name
         && RoleOf(data, oldType: null) is ProviderRole.Other or ProviderRole.Missing
-        && (services.GetKeyedService<IGrainStorage>(name) is not { } provider || !OldProviders.IsVolatile(provider)));
+        && (services.GetKeyedService<IGrainStorage>(name) is not { } provider || !RegisteredProviders.IsVolatile(provider)));
 
-    private IEnumerable<MovedData> Known() => MovedStorages.NamesIn(registrations).Union(MovedStorages.DeclaredIn(Classes))
+    private IEnumerable<MovedData> Known() => RegisteredProviders.StorageNamesIn(registrations)
+        .Union(RegisteredProviders.StoragesDeclaredIn(Classes))
         .Select(static name => new MovedData(name))
         .Append(MovedData.Reminders);
 
@@ -66,7 +66,7 @@ internal sealed class StartVerdicts(IServiceCollection registrations, IGranaryCl
         object? provider = name is null ? services.GetService<IReminderTable>() : services.GetKeyedService<IGrainStorage>(name);
         if (provider is null)
         {
-            var isUsed = name is not null && MovedStorages.DeclaredIn(Classes).Contains(name);
+            var isUsed = name is not null && RegisteredProviders.StoragesDeclaredIn(Classes).Contains(name);
             return isUsed ? ProviderRole.Missing : null;
         }
 

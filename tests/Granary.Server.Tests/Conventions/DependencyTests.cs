@@ -40,6 +40,7 @@ public sealed class DependencyTests
         ["DataProtection"] = ["Client"],
         ["DistributedLock"] = ["Client"],
         ["Orleans"] = ["Client", "Streams.Client"],
+        ["Orleans.Moving"] = ["Orleans"],
         ["Aspire"] = ["Client"],
         ["Aspire.Hosting"] = [],
     };

@@ -8,9 +8,6 @@ internal static class Reflected
     /// <summary>Returns null if there is no such property.</summary>
     public static object? Property(this object owner, string name) => owner.GetType().GetProperty(name)?.GetValue(owner);
 
-    public static bool IsFromOrleans(this Type type) =>
-        type.Assembly.GetName().Name?.StartsWith("Orleans.", StringComparison.Ordinal) is true;
-
     public static object Call(this MethodInfo method, object? target, params object?[] arguments) =>
         method.Invoke(target, BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null)!;
 }

@@ -1,5 +1,3 @@
-using Granary.Orleans.Grains;
-using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Storage;
@@ -14,17 +12,6 @@ internal sealed class MovedStorages(IReadOnlyList<string> names, OldProviders ol
     /// <summary>Their data, and the reminders if those move too.</summary>
     public IReadOnlyList<MovedData> AllData =>
         field ??= [.. All.Select(static storage => storage.Data), .. old.Reminders is null ? [] : (MovedData[])[MovedData.Reminders]];
-
-    public static IEnumerable<string> NamesIn(IServiceCollection registrations) => registrations
-        .Where(static service => service.ServiceType == typeof(IGrainStorage))
-        .Select(static service => service.ServiceKey)
-        .OfType<string>()
-        .Distinct();
-
-    /// <summary>Returns the storages in which the application's classes declare states.</summary>
-    public static IEnumerable<string> DeclaredIn(GrainModels classes) => classes.All
-        .Where(static model => !model.Class.IsFromOrleans())
-        .SelectMany(static model => model.States.Select(static state => state.Storage));
 
     /// <summary>Returns null for the reminders, and for a storage that does not move.</summary>
     public StoragePair? Find(string? name) => All.FirstOrDefault(storage => storage.Name == name);

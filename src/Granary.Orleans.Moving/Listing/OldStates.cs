@@ -62,7 +62,7 @@ internal sealed record ListedStorage(string Name, IReadOnlyList<string> Siblings
     {
         var users = classes.All.Where(one => Array.Exists(one.States, state => state.Storage == storage)).ToList();
         var isOrleansOwn = storage == ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME
-            && !MovedStorages.DeclaredIn(classes).Contains(storage);
+            && !RegisteredProviders.StoragesDeclaredIn(classes).Contains(storage);
         return isOrleansOwn && users.Count > 0 ? users : null;
     }
 }

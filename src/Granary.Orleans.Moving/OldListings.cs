@@ -45,7 +45,7 @@ internal sealed class OldListings(
             return new OldStoreStates(new ListedStorage(pair.Name, [pair.Name], classes), old.Store!, provider);
         }
 
-        var siblings = MovedStorages.NamesIn(registrations).Where(name => ClassOf(name) == pair.Old.GetType());
+        var siblings = RegisteredProviders.StorageNamesIn(registrations).Where(name => ClassOf(name) == pair.Old.GetType());
         var storage = new ListedStorage(pair.Name, [.. siblings], classes);
         switch (pair.Old.GetType().FullName, pair.OldOptions)
         {

@@ -16,9 +16,6 @@ namespace Granary.Orleans.Moving;
 /// <remarks>They keep their names and options, because either can be a part of their keys.</remarks>
 internal sealed class OldProviders : IAsyncDisposable, IDisposable
 {
-    // Development clustering, and the reminders and storage in memory.
-    private static readonly string[] VolatileAssemblies = ["Orleans.Runtime", "Orleans.Reminders", "Orleans.Persistence.Memory"];
-
     private readonly IServiceCollection _registrations;
     private readonly IServiceProvider _services;
     private readonly GranaryClient? _oldStore;
@@ -41,8 +38,6 @@ internal sealed class OldProviders : IAsyncDisposable, IDisposable
     public IReminderTable? Reminders => field ??= Choose<IReminderTable, GranaryReminderTable>(name: null);
 
     public IMembershipTable? Membership => field ??= Choose<IMembershipTable, GranaryMembershipTable>(name: null);
-
-    public static bool IsVolatile(object provider) => VolatileAssemblies.Contains(provider.GetType().Assembly.GetName().Name);
 
     public StoragePair? Storage(string name)
     {
@@ -81,7 +76,7 @@ internal sealed class OldProviders : IAsyncDisposable, IDisposable
         return ReplacedService<TService>.Find(_services, name) switch
         {
             TOwn => _oldStore is null ? null : ActivatorUtilities.CreateInstance<TOwn>(_services, [.. arguments, _oldStore]),
-            { } other when !IsVolatile(other) => other,
+            { } other when !RegisteredProviders.IsVolatile(other) => other,
             _ => null,
         };
     }

@@ -68,7 +68,7 @@ internal static class MoveRegistration
             throw new InvalidOperationException("A silo can have only one move. Call MoveToGranary() or MoveBackFromGranary(), once.");
         }
 
-        var moved = MovedStorages.NamesIn(services).Where(name => options.Storages.Count == 0 || options.Storages.Contains(name)).ToList();
+        var moved = RegisteredProviders.StorageNamesIn(services).Where(name => options.Storages.Count == 0 || options.Storages.Contains(name)).ToList();
         foreach (var name in moved)
         {
             ReplacedService<IGrainStorage>.Detach(services, name);
@@ -79,7 +79,7 @@ internal static class MoveRegistration
         ReplacedService<IMembershipTable>.Detach(services, name: null);
         ProtobufCodec.AddTo(services.AllowClientExceptions()).TryAddSingleton<StoreFaultLog>();
         services.AddSingleton(options);
-        PlainStart.AddTo(services);
+        PlainStart.AddTo(services.AddSingleton<OwnMoveCheck>());
         services.AddSingleton(provider => new OldProviders(options, services, provider));
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<MoveObstacles>(provider, services));
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<OldListings>(provider, services));

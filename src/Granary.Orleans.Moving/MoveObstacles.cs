@@ -132,7 +132,7 @@ internal sealed class MoveObstacles(
         from name in registrations.Where(static one => one.ServiceType == typeof(IGrainDirectory)).Select(static one => one.ServiceKey)
             .OfType<string>().Distinct()
         let directory = services.GetRequiredKeyedService<IGrainDirectory>(name)
-        where directory is not GranaryGrainDirectory && !OldProviders.IsVolatile(directory)
+        where directory is not GranaryGrainDirectory && !RegisteredProviders.IsVolatile(directory)
         let isDefault = name == GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY
         select $"The grain directory {directory.GetType().Name} may have entries of old silos, whose grains would be unreachable. " +
             $"Replace it with {(isDefault ? "UseGranaryGrainDirectoryAsDefault()" : $"AddGranaryGrainDirectory(\"{name}\")")}.";
