@@ -23,12 +23,6 @@ public sealed class GranaryQueueOptions
     /// </summary>
     public ICollection<string> RequiredSubscribers { get; } = [];
 
-    /// <summary>
-    /// Whether a subscriber that has not resumed its subscription misses its items, as it does with Orleans' own providers. By default,
-    /// such a delivery fails, and the item becomes a dead letter.
-    /// </summary>
-    public bool DropItemsIfNotResumed { get; set; }
-
     /// <summary>An idle stream takes up to 2 KB. All of them get a tenth of the memory.</summary>
     internal long MaxIdleStreams { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 10 / 2000;
 }

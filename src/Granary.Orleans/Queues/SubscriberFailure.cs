@@ -17,8 +17,7 @@ internal static class SubscriberFailure
     {
         var failure = new OrleansException(
             $"{subscriber} has not resumed its subscription to {stream}. Call ResumeAsync at each activation, implement " +
-            "IQueueHandler or IStreamSubscriptionObserver, or unsubscribe. To drop such items, set " +
-            "GranaryQueueOptions.DropItemsIfNotResumed.");
+            "IQueueHandler or IStreamSubscriptionObserver, or unsubscribe.");
         failure.Data[NotResumedKey] = true;
         return failure;
     }

@@ -92,22 +92,20 @@ public sealed class DeadLetterTests(BothServers servers)
         Assert.Equal(Enumerable.Range(0, Items), cluster.ReceivedBy("a"));
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_subscription_that_is_not_resumed_holds_no_item_if_the_grain_has_another_or_the_option_is_set(bool isSet)
+    [Fact]
+    public async Task A_subscription_that_is_not_resumed_holds_no_item_if_the_grain_has_another()
     {
-        await using var cluster = await QueueCluster.Start(servers, queues => queues.DropItemsIfNotResumed = isSet);
+        await using var cluster = await QueueCluster.Start(servers);
         var stream = cluster.Stream<int>("a", "explicit");
         var grain = cluster.Grain<IForgetfulGrain>("reader");
         await grain.Subscribe(stream.StreamId);
         await grain.Deactivate();
-        await (isSet ? Task.CompletedTask : grain.Subscribe(stream.StreamId));
+        await grain.Subscribe(stream.StreamId);
 
         await stream.OnNextAsync(0);
 
         await cluster.AwaitEntries(0);
-        Assert.Equal(isSet ? [] : [0], cluster.ReceivedBy("reader"));
+        Assert.Equal([0], cluster.ReceivedBy("reader"));
         Assert.Empty(await cluster.ListLetters());
     }
 

@@ -41,7 +41,7 @@ internal sealed partial class FailurePolicy(QueueReader reader, SubscriberRecord
 
         // A grain that subscribes again at each activation has the item already.
         var isNotResumed = SubscriberFailure.IsNotResumed(failure);
-        if (isNotResumed && (_services.Options.DropItemsIfNotResumed || loop.Stream.IsHandledOtherwise(delivery)))
+        if (isNotResumed && loop.Stream.IsHandledOtherwise(delivery))
         {
             loop.Pass(delivery);
             return true;
