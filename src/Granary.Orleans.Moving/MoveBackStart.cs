@@ -37,7 +37,7 @@ internal sealed partial class MoveBackStart(
     {
         MoveObstacles.Refuse(obstacles.OfProviders());
         StartStep.CheckMove.Run(lifecycle, token =>
-            StartRetries.Run(() => Admit(token), StartRetries.IsOutage, membership.Value.MaxJoinAttemptTime, logger, token));
+            StartRetries.Run(() => Admit(token), logger, membership.Value.MaxJoinAttemptTime, token, waitsForRoom: false));
         StartStep.CopyBack.Run(lifecycle, Start);
     }
 

@@ -39,7 +39,7 @@ internal sealed partial class MoveInStart(
     private async Task Start(CancellationToken cancellationToken)
     {
         var retryTime = membership.Value.MaxJoinAttemptTime;
-        await StartRetries.Run(() => Prepare(cancellationToken), StartRetries.IsOutage, retryTime, logger, cancellationToken);
+        await StartRetries.Run(() => Prepare(cancellationToken), logger, retryTime, cancellationToken, waitsForRoom: false);
         HasStarted = true;
         if (!options.IsRehearsal)
         {

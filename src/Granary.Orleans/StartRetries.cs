@@ -13,44 +13,27 @@ internal static partial class StartRetries
 
     public static bool IsOutage(GranaryException failure) => failure.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
 
-    /// <summary>For a step that writes. A rate limit passes, and a stored alarm is disarmed shortly after the start.</summary>
-    public static bool IsOutageOrShortage(GranaryException failure) =>
-        IsOutage(failure) || failure.StatusCode == StatusCode.ResourceExhausted;
-
-    /// <summary>Repeats an idempotent step after each failure that may pass, until the start is canceled.</summary>
-    public static Task<T> Run<T>(
-        Func<Task<T>> step, Predicate<GranaryException> mayPass, ILogger logger, CancellationToken cancellationToken) =>
-        Run(step, mayPass, TimeSpan.MaxValue, logger, cancellationToken);
-
-    /// <summary>Repeats an idempotent step after each failure that may pass, until the time is up.</summary>
-    public static Task Run(
-        Func<Task> step, Predicate<GranaryException> mayPass, TimeSpan retryTime, ILogger logger, CancellationToken cancellationToken)
-    {
-        return Run(Attempt, mayPass, retryTime, logger, cancellationToken);
-
-        async Task<bool> Attempt()
-        {
-            await step();
-            return true;
-        }
-    }
-
-    public static Task<T> Run<T>(
-        Func<Task<T>> step, Predicate<GranaryException> mayPass, TimeSpan retryTime, ILogger logger, CancellationToken cancellationToken)
+    /// <summary>Repeats an idempotent step while the store is unavailable or short of room, by default until the start is canceled.</summary>
+    /// <remarks>A rate limit passes, and a stored alarm is disarmed shortly after the start.</remarks>
+    public static async Task Run(
+        Func<Task> step, ILogger logger, TimeSpan? retryTime, CancellationToken cancellationToken, bool waitsForRoom = true)
     {
         var start = Stopwatch.GetTimestamp();
-        return Delays.Retry<T, GranaryException>(step, IsRetried, TimeProvider.System, cancellationToken);
-
-        bool IsRetried(GranaryException failure)
+        for (var failures = 1; ; failures++)
         {
-            if (!mayPass(failure) || Stopwatch.GetElapsedTime(start) >= retryTime)
+            try
             {
-                return false;
+                await step();
+                return;
             }
-
-            LogWaiting(logger, failure.Message);
-            return true;
+            catch (GranaryException failure) when (MayPass(failure) && Stopwatch.GetElapsedTime(start) < (retryTime ?? TimeSpan.MaxValue))
+            {
+                LogWaiting(logger, failure.Message);
+                await Task.Delay(Delays.After(failures), cancellationToken);
+            }
         }
+
+        bool MayPass(GranaryException failure) => IsOutage(failure) || (waitsForRoom && failure.StatusCode == StatusCode.ResourceExhausted);
     }
 
     [LoggerMessage(7, LogLevel.Warning, "The silo waits for its store: {Reason}")]

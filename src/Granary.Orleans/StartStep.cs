@@ -66,8 +66,7 @@ internal sealed record StartStep(int Stage, [CallerMemberName] string Name = "")
     public void Run(ISiloLifecycle lifecycle, Func<CancellationToken, Task>? start, Func<CancellationToken, Task>? stop = null) =>
         lifecycle.Subscribe(Name, Stage, start ?? (static _ => Task.CompletedTask), stop);
 
-    /// <summary>Repeats an idempotent start while the store is unavailable or full, by default until the start is canceled.</summary>
+    /// <inheritdoc cref="StartRetries.Run"/>
     public void RunWithRetries(ISiloLifecycle lifecycle, Func<CancellationToken, Task> start, ILogger logger, TimeSpan? retryTime = null) =>
-        Run(lifecycle, token =>
-            StartRetries.Run(() => start(token), StartRetries.IsOutageOrShortage, retryTime ?? TimeSpan.MaxValue, logger, token));
+        Run(lifecycle, token => StartRetries.Run(() => start(token), logger, retryTime, token));
 }

@@ -14,27 +14,12 @@ namespace Granary.Orleans.Server.KeyStreams;
 /// <summary>Delivers the changes of this process's replica to the application's grains, with an agent for each run of the server.</summary>
 internal sealed partial class ReplicaDelivery(
     ApplicationStore store, ClientStreamStore keys, ImplicitBindings bindings, IServiceProvider services, ILogger<ReplicaDelivery> logger)
-    : SiloWorker
+    : KeyDelivery(services.GetRequiredService<DeliveryChoice>(), logger)
 {
     public static void AddTo(IServiceCollection services) => services
         .AddSingleton<ClientStreamStore, RelayedStreamStore>()
         .AddSingleton<ReplicaDelivery>()
         .AddSingleton(static all => ChoiceOf(all.GetRequiredService<Deployment>()));
-
-    public override void Participate(ISiloLifecycle lifecycle)
-    {
-        StartStep.RecordKeySubscriptions.Run(lifecycle, RecordStarts);
-        if (!services.GetRequiredService<DeliveryChoice>().IsPaused)
-        {
-            var loop = new WorkerLoop(failure => LogFailed(logger, failure));
-
-            // An agent writes its last checkpoints even if the stop has timed out.
-            StartStep.DeliverKeyChanges.Run(lifecycle, _ => Begin(stopping => loop.Run(Deliver, stopping)), _ => End(CancellationToken.None));
-        }
-    }
-
-    [LoggerMessage(1, LogLevel.Warning, "Cannot deliver the subscriptions to keys; retrying.")]
-    private static partial void LogFailed(ILogger logger, Exception exception);
 
     [LoggerMessage(
         2,
@@ -49,8 +34,7 @@ internal sealed partial class ReplicaDelivery(
 
     private static CheckpointStore CheckpointsOf(ServerRun run) => ActivatorUtilities.CreateInstance<CheckpointStore>(run.Services);
 
-    // New implicit subscriptions start, and the others learn of a recovery, before a startup task or a grain of this silo can write.
-    private async Task RecordStarts(CancellationToken cancellationToken)
+    protected override async Task RecordStarts(CancellationToken cancellationToken)
     {
         while (await store.Server!.TryUse(Timeout.InfiniteTimeSpan, cancellationToken) is { } use)
         {
@@ -86,20 +70,11 @@ internal sealed partial class ReplicaDelivery(
         }
     }
 
-    private async Task Deliver(CancellationToken stopping)
+    protected override async Task Deliver(CancellationToken stopping)
     {
-        while (await store.Server!.TryUse(Timeout.InfiniteTimeSpan, stopping) is { } use)
-        {
-            using (use)
-            {
-                await Deliver(use.Run);
-            }
-
-            stopping.ThrowIfCancellationRequested();
-        }
-
-        // The server will not run again.
-        await Task.Delay(Timeout.Infinite, stopping);
+        // Without a use, the server will not run again.
+        using var use = await store.Server!.TryUse(Timeout.InfiniteTimeSpan, stopping);
+        await (use is null ? Task.Delay(Timeout.Infinite, stopping) : Deliver(use.Run));
     }
 
     private async Task ClaimKeys(CancellationToken cancellationToken)

@@ -31,7 +31,6 @@ internal sealed partial class IndexMaintenance(
 
     // A tick calls the store only if there is work.
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(100);
-    private static readonly Backoff Delays = new(2 * Tick, TimeSpan.FromSeconds(10));
 
     // A start replays the changes since the record. Without changes it advances too, so that no compaction passes it.
     private static readonly TimeSpan AdvanceInterval = TimeSpan.FromSeconds(10);
@@ -62,18 +61,17 @@ internal sealed partial class IndexMaintenance(
             index.Follow(upgrades);
         }
 
-        foreach (var (index, (folder, record)) in indexes.Zip(await Task.WhenAll(indexes.Select(ChooseFolder))))
+        await Task.WhenAll(indexes.Select(index => Retry(() => ChooseFolder(index), cancellationToken)));
+        follower.SetMark(indexes.Select(static index => index.Folder));
+
+        async Task ChooseFolder(StateIndex index)
         {
+            (index.Folder, var record) = await definitions.Choose(index, cancellationToken);
+
             // The entries that were deleted while no silo ran are in the history after the record.
             long[] known = [record.Revision, record.PassRevision, record.ModRevision];
             index.Changes.EntriesRevision = known.First(static revision => revision > 0);
-            index.Folder = folder;
         }
-
-        follower.SetMark(indexes.Select(static index => index.Folder));
-
-        Task<(IndexFolder, IndexRecord)> ChooseFolder(StateIndex index) =>
-            Retry(() => definitions.Choose(index, cancellationToken), cancellationToken);
     }
 
     private async Task Start(CancellationToken cancellationToken)
@@ -84,11 +82,11 @@ internal sealed partial class IndexMaintenance(
         await Task.WhenAll(indexes.Select(index => Retry(() => AwaitBuilt(index, cancellationToken), cancellationToken)));
     }
 
-    private Task<T> Retry<T>(Func<Task<T>> step, CancellationToken cancellationToken) =>
-        Task.Run(() => StartRetries.Run(step, StartRetries.IsOutageOrShortage, logger, cancellationToken), cancellationToken);
+    private Task Retry(Func<Task> step, CancellationToken cancellationToken) =>
+        Task.Run(() => StartRetries.Run(step, logger, retryTime: null, cancellationToken), cancellationToken);
 
     // The silo joins only when it responds to queries, so that a deployment refuses none. A full build does not delay it.
-    private async Task<bool> AwaitBuilt(StateIndex index, CancellationToken cancellationToken)
+    private async Task AwaitBuilt(StateIndex index, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
         var progress = new MessageThrottle(TimeProvider.System, AdvanceInterval);
@@ -107,8 +105,6 @@ internal sealed partial class IndexMaintenance(
 
             await Task.Delay(Tick, cancellationToken);
         }
-
-        return true;
     }
 
     private async Task AwaitDeletedEntries(StateIndex index, CancellationToken cancellationToken)
@@ -248,7 +244,8 @@ internal sealed partial class IndexMaintenance(
 
     private Task Repeat(StateIndex index, Func<StateIndex, CancellationToken, Task> step)
     {
-        return new WorkerLoop(Report) { Interval = Tick, Retries = Delays }.Run(stopping => step(index, stopping), Stopping);
+        var loop = new WorkerLoop(Report) { Interval = Tick, Retries = new(2 * Tick, TimeSpan.FromSeconds(10)) };
+        return loop.Run(stopping => step(index, stopping), Stopping);
 
         void Report(Exception failure)
         {

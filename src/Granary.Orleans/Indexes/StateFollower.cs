@@ -16,7 +16,7 @@ internal sealed partial class StateFollower(
 {
     private const int ConcurrentReads = 32;
 
-    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
+    private static readonly TimeSpan ShortDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly StateIndex[] _indexes = [.. indexes];
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
@@ -91,15 +91,21 @@ internal sealed partial class StateFollower(
     }
 
     /// <summary>Follows until it is canceled.</summary>
-    public async Task Run(CancellationToken cancellationToken)
+    public Task Run(CancellationToken stopping)
     {
         long? compacted = null;
-        for (var failures = 0; ;)
+        return new WorkerLoop(Report) { Retries = new(ShortDelay, TimeSpan.FromSeconds(2)) }.Run(Follow, stopping);
+
+        async Task Follow(CancellationToken cancellationToken)
         {
             try
             {
-                await (compacted is { } floor ? Restart(floor, cancellationToken) : Task.CompletedTask);
-                compacted = null;
+                if (compacted is { } floor)
+                {
+                    await Restart(floor, cancellationToken);
+                    compacted = null;
+                }
+
                 var options = WatchOptions.After(Revision) with { ReportProgress = true };
                 await foreach (var update in client.WatchAsync(KeyRange.Prefix(keys.States), options, cancellationToken))
                 {
@@ -107,25 +113,24 @@ internal sealed partial class StateFollower(
                     while (hasChanges && Array.Exists(_indexes, static index => index.Changes.HasTooManyPending))
                     {
                         Failure = "too many of their entries wait for a repair.";
-                        await Task.Delay(Delays.First, cancellationToken);
+                        await Task.Delay(ShortDelay, cancellationToken);
                     }
 
-                    (failures, Failure) = (0, null);
+                    Failure = null;
                 }
             }
             catch (CompactedException exception)
             {
                 compacted = exception is StoreResetException ? 0 : Math.Max(exception.CompactRevision, Revision + 1);
             }
-            catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
-            {
-                Failure = exception.Message;
-                if (_failures.TryPass(out var suppressed))
-                {
-                    LogFailed(logger, exception.Message, suppressed);
-                }
+        }
 
-                await Task.Delay(Delays.After(++failures), cancellationToken);
+        void Report(Exception failure)
+        {
+            Failure = failure.Message;
+            if (_failures.TryPass(out var suppressed))
+            {
+                LogFailed(logger, failure.Message, suppressed);
             }
         }
     }

@@ -29,7 +29,7 @@ internal sealed class PlainStart(IOptions<ClusterMembershipOptions> membership, 
         if (services.GetService<OwnMoveCheck>() is null)
         {
             StartStep.CheckMove.Run(lifecycle, token =>
-                StartRetries.Run(() => Check(token), StartRetries.IsOutage, membership.Value.MaxJoinAttemptTime, logger, token));
+                StartRetries.Run(() => Check(token), logger, membership.Value.MaxJoinAttemptTime, token, waitsForRoom: false));
         }
     }
 

@@ -1,5 +1,4 @@
 using Granary.Client;
-using Granary.Client.Connections;
 using Granary.Streams.Delivery;
 using Granary.Streams.Registry;
 using Granary.Streams.Remote;
@@ -12,32 +11,22 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Streams;
 
 /// <summary>Delivers the changes of a store elsewhere to the application's grains, with a new agent after each reset of it.</summary>
-internal sealed partial class RemoteDelivery(
+internal sealed class RemoteDelivery(
     ClientStreamStore store, ImplicitBindings bindings, IServiceProvider services, ILogger<RemoteDelivery> logger)
-    : SiloWorker
+    : KeyDelivery(services.GetRequiredService<DeliveryChoice>(), logger)
 {
-    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(5));
-
     private readonly SubscriptionRegistry _registry = ActivatorUtilities.CreateInstance<SubscriptionRegistry>(services, store);
     private readonly SubscriptionMetrics _metrics = ActivatorUtilities.CreateInstance<SubscriptionMetrics>(services);
+
+    // The explicit subscriptions from before a reset, until that is recorded.
+    private Subscription[]? _beforeReset;
 
     /// <summary>The latest agent; null until the first has started.</summary>
     public DeliveryAgent? Agent { get; private set; }
 
-    public override void Participate(ISiloLifecycle lifecycle)
-    {
-        StartStep.RecordKeySubscriptions.RunWithRetries(lifecycle, token => Prepare(isStart: true, token), logger);
-        if (!services.GetRequiredService<DeliveryChoice>().IsPaused)
-        {
-            // An agent writes its last checkpoints even if the stop has timed out.
-            StartStep.DeliverKeyChanges.Run(lifecycle, _ => Begin(Run), _ => End(CancellationToken.None));
-        }
-    }
+    protected override Task RecordStarts(CancellationToken cancellationToken) =>
+        StartRetries.Run(() => Prepare(isStart: true, cancellationToken), logger, retryTime: null, cancellationToken);
 
-    [LoggerMessage(1, LogLevel.Warning, "Cannot deliver the subscriptions to keys; retrying.")]
-    private static partial void LogFailed(ILogger logger, Exception exception);
-
-    // New implicit subscriptions start before a startup task or a grain of this silo can write.
     private async Task Prepare(bool isStart, CancellationToken cancellationToken)
     {
         await store.ChooseKeys(cancellationToken);
@@ -53,28 +42,21 @@ internal sealed partial class RemoteDelivery(
         }
     }
 
-    private Task Run(CancellationToken stopping)
+    protected override async Task Deliver(CancellationToken stopping)
     {
-        // The explicit subscriptions from before a reset, until that is recorded.
-        Subscription[]? beforeReset = null;
-        return new WorkerLoop(failure => LogFailed(logger, failure)) { Retries = Delays }.Run(DeliverUntilReset, stopping);
-
-        async Task DeliverUntilReset(CancellationToken cancellationToken)
+        try
         {
-            try
+            if (_beforeReset is not null)
             {
-                if (beforeReset is not null)
-                {
-                    await RecordReset(beforeReset, cancellationToken);
-                    beforeReset = null;
-                }
+                await RecordReset(_beforeReset, stopping);
+                _beforeReset = null;
+            }
 
-                await Deliver(cancellationToken);
-            }
-            catch (StoreResetException)
-            {
-                beforeReset = Agent!.ListSubscriptions();
-            }
+            await RunAgent(stopping);
+        }
+        catch (StoreResetException)
+        {
+            _beforeReset = Agent!.ListSubscriptions();
         }
     }
 
@@ -90,7 +72,7 @@ internal sealed partial class RemoteDelivery(
         await _registry.RecordReset(cancellationToken);
     }
 
-    private async Task Deliver(CancellationToken cancellationToken)
+    private async Task RunAgent(CancellationToken cancellationToken)
     {
         var source = Create<ClientSource>(store.Keys);
         var delivery = Create<DeliveryServices>(source, _metrics);

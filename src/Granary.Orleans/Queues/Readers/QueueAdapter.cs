@@ -26,7 +26,7 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
         var retryTime = host.GetService<ILocalSiloDetails>() is null
             ? TimeSpan.Zero
             : host.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.MaxJoinAttemptTime;
-        services.Layout = await StartRetries.Run(Open, StartRetries.IsOutage, retryTime, services.Logger, cancellationToken);
+        await StartRetries.Run(async () => services.Layout = await Open(), services.Logger, retryTime, cancellationToken, waitsForRoom: false);
         return this;
 
         async Task<QueueLayout> Open()
