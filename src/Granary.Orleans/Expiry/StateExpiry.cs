@@ -15,7 +15,7 @@ internal sealed record StateExpiry(StateIndex Index)
     {
         ArgumentNullException.ThrowIfNull(expiresAt);
         var leastValue = IndexValues.Encode(Earliest);
-        return new(StateIndex.Of(IndexName, expiresAt, isUnique: false, ignoreCase: false, version: 0, "", Evaluate, leastValue));
+        return new(StateIndex.Of(IndexName, expiresAt, isUnique: false, ignoreCase: false, version: 0, Evaluate, leastValue));
 
         object? Evaluate(TState state)
         {

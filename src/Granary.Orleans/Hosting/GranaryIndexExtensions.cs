@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Granary.Orleans;
 using Granary.Orleans.Activations;
 using Granary.Orleans.Due;
@@ -25,18 +24,15 @@ public static class GranaryIndexExtensions
     /// </param>
     /// <param name="unique">Whether a write that claims another state's value fails with <see cref="UniqueIndexException"/>.</param>
     /// <param name="version">Raise it to rebuild the index after a change without a new build, as of a configured table.</param>
-    /// <param name="selectorText">The compiler supplies it. It identifies a selector that is compiled at run time.</param>
     /// <param name="ignoreCase">Whether strings that differ only in case are one value.</param>
     /// <exception cref="OrleansConfigurationException">No index takes the selector's results.</exception>
     public static ISiloBuilder AddGranaryIndex<TState>(
-        this ISiloBuilder silo, string name, Func<TState, object?> selector, bool unique = false, int version = 0,
-        [CallerArgumentExpression(nameof(selector))] string selectorText = "", bool ignoreCase = false)
+        this ISiloBuilder silo, string name, Func<TState, object?> selector, bool unique = false, int version = 0, bool ignoreCase = false)
     {
         ArgumentNullException.ThrowIfNull(silo);
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         ArgumentNullException.ThrowIfNull(selector);
-        ArgumentNullException.ThrowIfNull(selectorText);
-        Add(silo.Services, StateIndex.Of(name, selector, unique, ignoreCase, version, selectorText));
+        Add(silo.Services, StateIndex.Of(name, selector, unique, ignoreCase, version));
         return silo;
     }
 

@@ -57,21 +57,17 @@ internal sealed class StateIndex : IStateCoverage
 
     /// <exception cref="OrleansConfigurationException">No index takes the selector's results.</exception>
     public static StateIndex Of<T, TValue>(
-        string name, Func<T, TValue> select, bool isUnique, bool ignoreCase, int version, string selectorText,
-        Func<T, object?>? evaluate = null, string leastValue = "")
+        string name, Func<T, TValue> select, bool isUnique, bool ignoreCase, int version, Func<T, object?>? evaluate = null,
+        string leastValue = "")
     {
         var code = new SelectorCode(select);
-        var text = string.Concat(selectorText.Where(static one => !char.IsWhiteSpace(one)));
-
-        // Only the text of the argument identifies a selector that is compiled at run time.
-        var meaning = string.IsNullOrWhiteSpace(code.Description) ? text : code.Description;
         var index = new StateIndex(state => evaluate is null ? select((T)state) : evaluate((T)state), select.Method)
         {
             StateType = typeof(T),
             Name = name,
             IsUnique = isUnique,
             IgnoresCase = ignoreCase,
-            Fingerprint = Hash(FormattableString.Invariant($"{isUnique} {ignoreCase} {version} {meaning}"), bytes: 8),
+            Fingerprint = Hash(FormattableString.Invariant($"{isUnique} {ignoreCase} {version} {code.Description}"), bytes: 8),
             LeastValue = leastValue,
         };
         if (Array.Find(code.ResultTypes, static type => !IndexValues.MayTake(type)) is { } unsupported)

@@ -30,7 +30,7 @@ public sealed class TestGrainStates : GrainStates
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         ArgumentNullException.ThrowIfNull(selector);
-        _catalog.Declared.Add(StateIndex.Of(name, selector, isUnique: false, ignoreCase, version: 0, selectorText: ""));
+        _catalog.Declared.Add(StateIndex.Of(name, selector, isUnique: false, ignoreCase, version: 0));
         return this;
     }
 

@@ -88,7 +88,7 @@ public sealed class IndexValueTests
     [Fact]
     public void No_culture_changes_a_value()
     {
-        var index = StateIndex.Of<Account, object?>("a", one => ($"{one.Age}", (DayOfWeek)one.Age), false, false, 0, "");
+        var index = StateIndex.Of<Account, object?>("a", one => ($"{one.Age}", (DayOfWeek)one.Age), false, false, 0);
         var account = new Account { Age = -1 };
         var culture = (CultureInfo)CultureInfo.InvariantCulture.Clone();
         culture.NumberFormat.NegativeSign = "\u2212";

@@ -88,5 +88,5 @@ public sealed partial class SelectorTests
     [GeneratedRegex(@"\s")]
     private static partial Regex Spaces();
 
-    private static string Fingerprint(Func<Account, object?> selector) => StateIndex.Of("a", selector, false, false, 0, "").Fingerprint;
+    private static string Fingerprint(Func<Account, object?> selector) => StateIndex.Of("a", selector, false, false, 0).Fingerprint;
 }
