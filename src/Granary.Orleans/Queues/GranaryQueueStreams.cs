@@ -61,7 +61,7 @@ public static class GranaryQueueStreams
     private static void AddReaders(IServiceCollection services, string name)
     {
         StoreResets.AddTo(services);
-        services.TryAddSingleton<HandlerPacing>();
+        services.TryAddSingleton(new HandlerPacing(TimeProvider.System));
         services.AddKeyedSingleton<SubscriptionLookup>(name).AddKeyedSingleton<QueueReaders>(name);
         services.AddKeyedSingleton<IControllable>(name, static (host, key) => host.GetRequiredKeyedService<QueueReaders>(key));
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(host => host.GetRequiredKeyedService<QueueReaders>(name));

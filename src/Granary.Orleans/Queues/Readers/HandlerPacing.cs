@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace Granary.Orleans.Queues.Readers;
 
 /// <summary>Lets the items of a busy silo's handlers collect, so that more of them share a txn. It is thread-safe.</summary>
@@ -7,7 +5,7 @@ namespace Granary.Orleans.Queues.Readers;
 /// A batch costs several times as much as an item. A subscription's batches begin two milliseconds apart for each subscription that
 /// has recently had one. So nothing waits below 500 batches a second, and no item waits for longer than a period.
 /// </remarks>
-internal sealed class HandlerPacing
+internal sealed class HandlerPacing(TimeProvider time)
 {
     // A timer is too coarse for less.
     private const int MinSubscriptions = 8;
@@ -25,7 +23,7 @@ internal sealed class HandlerPacing
         {
             Advance();
             var interval = _inLastPeriod < MinSubscriptions ? 0 : Math.Min(2 * _inLastPeriod, PeriodMilliseconds);
-            return TimeSpan.FromMilliseconds(interval) - Stopwatch.GetElapsedTime(lastBatch);
+            return TimeSpan.FromMilliseconds(interval) - time.GetElapsedTime(lastBatch);
         }
     }
 
@@ -36,15 +34,15 @@ internal sealed class HandlerPacing
         {
             Advance();
             _inPeriod += PeriodOf(lastBatch) == _period ? 0 : 1;
-            return Stopwatch.GetTimestamp();
+            return time.GetTimestamp();
         }
     }
 
-    private static long PeriodOf(long timestamp) => timestamp / (Stopwatch.Frequency * PeriodMilliseconds / 1000);
+    private long PeriodOf(long timestamp) => timestamp / (time.TimestampFrequency * PeriodMilliseconds / 1000);
 
     private void Advance()
     {
-        var period = PeriodOf(Stopwatch.GetTimestamp());
+        var period = PeriodOf(time.GetTimestamp());
         if (period != _period)
         {
             _inLastPeriod = period == _period + 1 ? _inPeriod : 0;
