@@ -74,7 +74,7 @@ internal sealed partial class ReplicaDelivery(
     {
         // Without a use, the server will not run again.
         using var use = await store.Server!.TryUse(Timeout.InfiniteTimeSpan, stopping);
-        await (use is null ? Task.Delay(Timeout.Infinite, stopping) : Deliver(use.Run));
+        await (use?.Run is { } run ? Deliver(run) : Task.Delay(Timeout.Infinite, stopping));
     }
 
     private async Task ClaimKeys(CancellationToken cancellationToken)

@@ -119,25 +119,25 @@ public sealed class UseGranaryTests : WebTest
     public async Task A_user_that_is_limited_to_the_keys_of_its_service_can_subscribe()
     {
         await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--bcrypt-cost=4");
-        await using var client = new GranaryClient(server.Address);
-        var admin = client.Administration;
-        foreach (var name in (string[])["root", "shop"])
-        {
-            await admin.AddUserAsync(name, "secret", Cancellation);
-            await admin.AddRoleAsync(name, Cancellation);
-            await admin.GrantRoleAsync(name, name, Cancellation);
-        }
+        var connection = await LimitUser(server, KeyRange.Prefix("orleans/default/"));
 
-        foreach (var prefix in (string[])["orleans/default/", "orders/", "shipped/", "billed/"])
-        {
-            await admin.GrantPermissionAsync("shop", new Permission(KeyRange.Prefix(prefix), PermissionKind.ReadWrite), Cancellation);
-        }
-
-        await admin.EnableAuthenticationAsync(Cancellation);
-
-        var app = await Start($"ConnectionStrings:granary=Endpoints={server.Address};UserName=shop;Password=secret");
+        var app = await Start(connection);
         await Ship(app, "1");
         await Stop(app);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_user_that_would_not_learn_of_a_recovery_is_refused()
+    {
+        const string Notice = "orleans/default/storage/!recovered";
+        await using var server = await TestSupport.Server.Start(Product.Granary, Cancellation, "--bcrypt-cost=4");
+        var connection = await LimitUser(
+            server, KeyRange.Between("orleans/default/", Notice), KeyRange.Between(Notice + "\0", "orleans/default0"));
+
+        var refusal = await Assert.ThrowsAnyAsync<Exception>(() => Start(connection));
+
+        Assert.Contains($"may not read {Notice}", refusal.ToString(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -221,6 +221,27 @@ public sealed class UseGranaryTests : WebTest
         var carts = KeyRange.Prefix($"orleans/{cluster.Options.ServiceId}/storage/Default/cart/");
         var store = cluster.GetSiloServiceProvider().GetRequiredService<IGranaryClient>();
         Assert.Equal(20, (await store.RangeAsync(carts, cancellationToken: Cancellation)).Count);
+    }
+
+    // Returns the setting with which the application connects as that user.
+    private static async Task<string> LimitUser(TestSupport.Server server, params KeyRange[] ranges)
+    {
+        await using var client = new GranaryClient(server.Address);
+        var admin = client.Administration;
+        foreach (var name in (string[])["root", "shop"])
+        {
+            await admin.AddUserAsync(name, "secret", Cancellation);
+            await admin.AddRoleAsync(name, Cancellation);
+            await admin.GrantRoleAsync(name, name, Cancellation);
+        }
+
+        foreach (var range in (KeyRange[])[.. ranges, KeyRange.Prefix("orders/"), KeyRange.Prefix("shipped/"), KeyRange.Prefix("billed/")])
+        {
+            await admin.GrantPermissionAsync("shop", new Permission(range, PermissionKind.ReadWrite), Cancellation);
+        }
+
+        await admin.EnableAuthenticationAsync(Cancellation);
+        return $"ConnectionStrings:granary=Endpoints={server.Address};UserName=shop;Password=secret";
     }
 
     private sealed class Configurator : ISiloConfigurator
