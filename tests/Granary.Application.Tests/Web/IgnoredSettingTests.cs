@@ -1,6 +1,6 @@
+using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Microsoft.Extensions.Hosting;
 
 namespace Granary.Application.Tests.Web;
 
@@ -49,6 +49,6 @@ public sealed class IgnoredSettingTests : BackedUpTest
         Assert.Contains("Set Granary:BackupUrl", refusal.Message, StringComparison.Ordinal);
     }
 
-    private static async Task<HealthReportEntry> HealthOf(IHost app) =>
+    private static async Task<HealthReportEntry> HealthOf(WebApplication app) =>
         (await app.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Cancellation)).Entries["granary-settings"];
 }
