@@ -173,6 +173,19 @@ internal sealed class IndexWriter(
         return read;
     }
 
+    private static IndexedValues? TryIndex(TrackedState state)
+    {
+        try
+        {
+            return IndexedValues.Of(state.Rules.Indexes, state.Content, state.Grain);
+        }
+        catch (ArgumentException)
+        {
+            // Each index is asked separately then.
+            return null;
+        }
+    }
+
     // If the stored state is not that of the ETag, the txn fails anyway.
     private async ValueTask<(IndexedValues? Values, bool IsReadable, bool IsRejected)> ReadReplaced(
         TrackedState state, string? etag, CancellationToken cancellationToken)
@@ -183,6 +196,11 @@ internal sealed class IndexWriter(
         }
 
         var (indexes, key) = (state.Rules.Indexes, state.Key);
+        if (state.IsAsStored && TryIndex(state) is { } ofContent)
+        {
+            return (ofContent, IsReadable: true, IsRejected: false);
+        }
+
         var stored = await state.Storage.Read(key, cancellationToken);
         var replaced = await contents.ValuesOf(indexes, states.Parse(key)!, stored, revision: 0, cancellationToken);
         var values = new IndexedValues(indexes, Array.ConvertAll(replaced, static one => one.Values));

@@ -46,6 +46,9 @@ internal abstract class TrackedState(GranaryGrainStorage storage, string name, G
 
     public abstract object? Content { get; }
 
+    /// <summary>Whether no grain can have changed the content since it was read.</summary>
+    public abstract bool IsAsStored { get; }
+
     public abstract string? ETag { get; set; }
 
     public abstract bool Exists { get; set; }
@@ -82,6 +85,8 @@ internal sealed class TrackedState<T>(GranaryGrainStorage storage, string name, 
 
     public override object? Content => Memory.State;
 
+    public override bool IsAsStored => Memory is JustRead;
+
     public override string? ETag { get => Memory.ETag; set => Memory.ETag = value; }
 
     public override bool Exists { get => Memory.RecordExists; set => Memory.RecordExists = value; }
@@ -95,5 +100,14 @@ internal sealed class TrackedState<T>(GranaryGrainStorage storage, string name, 
     public override Task ReadAgain() => Storage.ReadStored(Name, Grain, Memory, CancellationToken.None);
 
     public override Task ClearIn(IGrainStorage provider) =>
-        provider.ClearStateAsync(Name, Grain, new GrainState<T>(Memory.State, ETag) { RecordExists = true });
+        provider.ClearStateAsync(Name, Grain, new JustRead { State = Memory.State, ETag = ETag, RecordExists = true });
+
+    private sealed class JustRead : IGrainState<T>
+    {
+        public T? State { get; set; }
+
+        public string? ETag { get; set; }
+
+        public bool RecordExists { get; set; }
+    }
 }
