@@ -25,6 +25,8 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
 {
     private static readonly RangeOptions Page = new() { Limit = 4096, OmitsCount = true };
     private static readonly RangeOptions Sample = new() { Limit = 512, KeysOnly = true, OmitsCount = true };
+    private static readonly RangeOptions Beside = Page with { Limit = 256 };
+    private static readonly TimeSpan BurstTime = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxSweepPause = TimeSpan.FromSeconds(30);
 
@@ -36,6 +38,9 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
 
     // What a key's taker has begun outlasts a restart of the cursor.
     private CancellationToken _stopping;
+
+    // The time up to which the last burst has been read.
+    private DateTime _burstAt;
 
     private DateTime Now => time.GetUtcNow().UtcDateTime;
 
@@ -99,7 +104,8 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             var ahead = KeyRange.Between(end, TimeText.KeyAfter(prefix, now + lookAhead));
             var upcoming = client.RangeAsync(ahead, Sample with { Limit = 1 }, cancellationToken);
             var due = KeyRange.Between(cursor, end > cursor ? end : cursor.Successor());
-            await Task.WhenAll(upcoming, isTaker ? TakeAll(due, added, cancellationToken) : added.TakeLate(put: 0, cancellationToken));
+            var taking = isTaker ? TakeAll(due, added, cancellationToken) : added.TakeLate(put: 0, cancellationToken);
+            await Task.WhenAll(upcoming, taking, isTaker ? TakeBeside(taking, prefix, now - Second, cancellationToken) : Task.CompletedTask);
             _dueKeys.Writer.TryWrite(true);
             cursor = end;
 
@@ -107,6 +113,27 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             added.Expect(first is not null && TimeText.Parse(prefix, first.Key) is var at && at > now ? at : now + lookAhead);
             lookAhead = first is not null ? Second : TimeSpan.FromTicks(Math.Min(2 * lookAhead.Ticks, MaxLookAhead.Ticks));
             await Task.Delay(isTaker ? TimeSpan.Zero : Second, cancellationToken);
+        }
+    }
+
+    // A burst takes seconds to read, and the keys that fall due meanwhile need not all wait for it.
+    private async Task TakeBeside(Task burst, Bytes prefix, DateTime since, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await burst.WaitAsync(BurstTime, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (burst.IsCompleted)
+            {
+                return;
+            }
+
+            var start = TimeText.KeyAfter(prefix, _burstAt > since ? _burstAt : since);
+            var end = TimeText.KeyAfter(prefix, Now);
+            if (start < end)
+            {
+                var later = await client.RangeAsync(KeyRange.Between(start, end), Beside, cancellationToken);
+                await keys.TakeAhead(later.KeyValues, _stopping);
+            }
         }
     }
 
@@ -172,6 +199,7 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
                 return;
             }
 
+            _burstAt = TimeText.Parse(keys.Prefix, page.KeyValues[^1].Key);
             read.RemoveAll(one => one.Key < end);
             rest = KeyRange.Between(page.KeyValues[^1].Key.Successor(), rest.End);
             options = options.Revision > 0 ? options : options with { Revision = page.Revision };

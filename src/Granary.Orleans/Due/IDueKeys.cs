@@ -19,6 +19,9 @@ internal interface IDueKeys
     /// <summary>Acts on keys that are due, and deletes them. Silos may do so concurrently, and again if a key stays.</summary>
     /// <remarks>The work can outlast the task. The token ends it when the silo stops.</remarks>
     Task Take(IReadOnlyList<KeyValue> keys, CancellationToken cancellationToken);
+
+    /// <summary>Takes the due keys that need not wait for the earlier ones that are being read. All are offered again.</summary>
+    Task TakeAhead(IReadOnlyList<KeyValue> keys, CancellationToken cancellationToken);
 }
 
 /// <summary>A time in UTC as text that sorts as the times do. It is a stored format.</summary>

@@ -12,6 +12,9 @@ internal sealed class ExpiringStates(StateExpiry expiry, ExpiredStates expired) 
 
     public Bytes GroupOf(Bytes key) => key;
 
+    // They have no order, but the burst already takes all the CPU that expiries should have.
+    public Task TakeAhead(IReadOnlyList<KeyValue> keys, CancellationToken cancellationToken) => Task.CompletedTask;
+
     public Task Take(IReadOnlyList<KeyValue> keys, CancellationToken cancellationToken) =>
         DueWork.ForEach(keys, entry => expired.ClearOf(expiry.Index, entry.Key, cancellationToken));
 }

@@ -1,4 +1,7 @@
 using System.Security.Cryptography;
+using Granary.Client;
+using Granary.Orleans.Due;
+using Granary.Orleans.Queues.Scheduling;
 using Granary.Orleans.Testing;
 using Granary.Orleans.Tests.Queues;
 using Grpc.Core;
@@ -62,6 +65,25 @@ public sealed class ScheduledItemTests(BothServers servers)
         await Advance(cluster);
 
         Assert.Equal(Enumerable.Range(0, 5000), cluster.ReceivedBy("r"));
+    }
+
+    [Fact]
+    public async Task Beside_a_burst_only_a_stream_without_earlier_items_is_taken_ahead()
+    {
+        await using var cluster = await StartCluster(servers.Of(Product.Granary).Address);
+        await Schedule(cluster, 1, Tomorrow);
+        await Schedule(cluster, 2, Tomorrow.AddHours(1));
+        await Scheduler(cluster).ScheduleAsync(cluster.Stream<int>("other"), 3, Tomorrow.AddHours(1), cancellationToken: Cancellation);
+        var items = cluster.Services.GetServices<IDueKeys>().OfType<ScheduledItems>().Single();
+        var times = await cluster.Services.GetRequiredService<IGranaryClient>()
+            .RangeAsync(KeyRange.Prefix(items.Prefix), cancellationToken: Cancellation);
+
+        await items.TakeAhead([.. times.KeyValues.Skip(1)], Cancellation);
+
+        await cluster.AwaitItem("other", 3);
+        _time.SetUtcNow(Tomorrow.AddHours(1));
+        await cluster.Services.WaitForGranaryIdleAsync(Generous, Cancellation);
+        Assert.Equal([1, 2], cluster.ReceivedBy("r"));
     }
 
     [Fact]

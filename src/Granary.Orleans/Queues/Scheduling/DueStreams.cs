@@ -32,7 +32,7 @@ internal sealed class DueStreams(Func<DueItem[], CancellationToken, Task<int>> t
     private readonly MessageThrottle _warnings = new(TimeProvider.System, TimeSpan.FromMinutes(1));
 
     // The streams of a burst take turns among themselves, so an item that falls due meanwhile does not wait for them all.
-    private readonly SemaphoreSlim _burstTurns = new(32);
+    private readonly SemaphoreSlim _burstTurns = new(8);
     private readonly SemaphoreSlim _otherTurns = new(128);
     private volatile int _itemsOfMove = ItemsOfLargeMove;
 
@@ -41,15 +41,17 @@ internal sealed class DueStreams(Func<DueItem[], CancellationToken, Task<int>> t
         var turns = items.Count >= MinKeysOfBurst ? _burstTurns : _otherTurns;
         foreach (var stream in items.GroupBy(static item => item.Stream))
         {
+            // Sorting a burst takes long.
+            var sorted = new SortedSet<DueItem>(stream, DueItem.Order);
             lock (_gate)
             {
                 if (_waiting.TryGetValue(stream.Key, out var waiting))
                 {
-                    waiting.UnionWith(stream);
+                    waiting.UnionWith(sorted);
                     continue;
                 }
 
-                _waiting[stream.Key] = new SortedSet<DueItem>(stream, DueItem.Order);
+                _waiting[stream.Key] = sorted;
             }
 
             // Not awaited: it reports its failures, and ends with the stream's last item or with the token.

@@ -1,3 +1,4 @@
+using System.Text;
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Due;
@@ -16,6 +17,8 @@ namespace Granary.Orleans.Queues.Scheduling;
 internal sealed class ScheduledItems(QueueServices services, string serviceId) : IDueKeys
 {
     private const char TimeEnd = '!';
+
+    private static readonly RangeOptions FewItems = new() { Limit = 64, OmitsCount = true };
 
     private readonly string _items = $"{OrleansKeys.DueItems(serviceId)}{Uri.EscapeDataString(services.Name)}/";
     private readonly StoreBatcher _batcher = StoreBatcher.Of(services.Client);
@@ -70,10 +73,28 @@ internal sealed class ScheduledItems(QueueServices services, string serviceId) :
         streams.Add([.. keys.Select(ItemOf)], cancellationToken);
         return Task.CompletedTask;
 
-        // The item's key starts with the name of its stream.
         DueItem ItemOf(KeyValue time) => new(
-            time.Key, ItemName(time.Key).Split('/')[0], TimeText.Parse(Prefix, time.Key), time.ModRevision,
-            TimeValue.Parse(time.Value).Position);
+            time.Key, StreamOf(time.Key), TimeText.Parse(Prefix, time.Key), time.ModRevision, TimeValue.Parse(time.Value).Position);
+    }
+
+    public Task TakeAhead(IReadOnlyList<KeyValue> keys, CancellationToken cancellationToken)
+    {
+        return DueWork.ForEach(keys.GroupBy(key => StreamOf(key.Key)), TakeIfFirst);
+
+        // The stream's own items show whether an earlier one is among the keys that have not been read.
+        async Task TakeIfFirst(IGrouping<string, KeyValue> stream)
+        {
+            var items = await services.Client.RangeAsync(KeyRange.Prefix($"{_items}{stream.Key}/"), FewItems, cancellationToken);
+            var known = stream.Select(static time => time.Key).ToHashSet();
+            var latest = known.Max(time => TimeText.Parse(Prefix, time));
+            if (!items.HasMore && !items.KeyValues.Any(IsMissed))
+            {
+                await Take([.. stream], cancellationToken);
+            }
+
+            bool IsMissed(KeyValue item) =>
+                Decode(item)?.DueAt is { } dueAt && dueAt.UtcDateTime <= latest && !known.Contains(TimeKey(item.Key.ToString(), dueAt));
+        }
     }
 
     // A concurrent change may have come between the read and the write, which then has left that change's time key. A condition would
@@ -139,7 +160,20 @@ internal sealed class ScheduledItems(QueueServices services, string serviceId) :
 
     private Bytes TimeKey(string item, DateTimeOffset time) => $"{Prefix}{TimeText.Of(time.UtcDateTime)}{TimeEnd}{item[_items.Length..]}";
 
-    private string ItemName(Bytes time) => time.ToString()[Prefix.Length..].Split(TimeEnd, 2)[^1];
+    private string ItemName(Bytes time) => Encoding.UTF8.GetString(NameIn(time));
+
+    // The item's name starts with that of its stream.
+    private string StreamOf(Bytes time)
+    {
+        var name = NameIn(time);
+        return Encoding.UTF8.GetString(name.IndexOf((byte)'/') is >= 0 and var end ? name[..end] : name);
+    }
+
+    private ReadOnlySpan<byte> NameIn(Bytes time)
+    {
+        var rest = time.Span[Prefix.Length..];
+        return rest[(rest.IndexOf((byte)TimeEnd) + 1)..];
+    }
 }
 
 /// <param name="Write">Its first operation is the one on the item.</param>
