@@ -68,7 +68,9 @@ internal static class MoveRegistration
             throw new InvalidOperationException("A silo can have only one move. Call MoveToGranary() or MoveBackFromGranary(), once.");
         }
 
-        var moved = RegisteredProviders.StorageNamesIn(services).Where(name => options.Storages.Count == 0 || options.Storages.Contains(name)).ToList();
+        var moved = RegisteredProviders.StorageNamesIn(services)
+            .Where(name => options.Storages.Count == 0 || options.Storages.Contains(name))
+            .ToList();
         foreach (var name in moved)
         {
             ReplacedService<IGrainStorage>.Detach(services, name);

@@ -13,7 +13,7 @@ internal static partial class StartRetries
 
     public static bool IsOutage(GranaryException failure) => failure.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
 
-    /// <summary>Repeats an idempotent step while the store is unavailable or short of room, by default until the start is canceled.</summary>
+    /// <summary>Repeats an idempotent step while the store is unavailable or full, by default until the start is canceled.</summary>
     /// <remarks>A rate limit passes, and a stored alarm is disarmed shortly after the start.</remarks>
     public static async Task Run(
         Func<Task> step, ILogger logger, TimeSpan? retryTime, CancellationToken cancellationToken, bool waitsForRoom = true)

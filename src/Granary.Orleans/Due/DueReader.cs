@@ -105,7 +105,8 @@ internal sealed partial class DueReader(IDueKeys keys, IGranaryClient client, Ti
             var upcoming = client.RangeAsync(ahead, Sample with { Limit = 1 }, cancellationToken);
             var due = KeyRange.Between(cursor, end > cursor ? end : cursor.Successor());
             var taking = isTaker ? TakeAll(due, added, cancellationToken) : added.TakeLate(put: 0, cancellationToken);
-            await Task.WhenAll(upcoming, taking, isTaker ? TakeBeside(taking, prefix, now - Second, cancellationToken) : Task.CompletedTask);
+            var beside = isTaker ? TakeBeside(taking, prefix, now - Second, cancellationToken) : Task.CompletedTask;
+            await Task.WhenAll(upcoming, taking, beside);
             _dueKeys.Writer.TryWrite(true);
             cursor = end;
 

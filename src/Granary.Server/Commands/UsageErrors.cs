@@ -34,7 +34,8 @@ internal static class UsageErrors
         }
 
         // If the shell has split an unquoted connection string, the rejected argument may be any part of a password.
-        var postgres = Array.FindIndex(args, static arg => (arg.StartsWith('-') && FlagName(arg) == "postgres") || PasswordText.MayBeIn(arg));
+        var postgres = Array.FindIndex(
+            args, static arg => (arg.StartsWith('-') && FlagName(arg) == "postgres") || PasswordText.MayBeIn(arg));
         var rejected = unmatched is [var first, ..]
             ? Array.FindLastIndex(args, arg => Arguments.DoubleDash(arg).Contains(first, StringComparison.Ordinal))
             : -1;
@@ -73,7 +74,8 @@ internal static class UsageErrors
     };
 
     private static bool HasCredentials(string[] args) =>
-        args.Any(static arg => FlagName(arg) == "user" || FlagName(arg).Contains("password", StringComparison.Ordinal) || PasswordText.MayBeIn(arg));
+        args.Any(static arg => FlagName(arg) == "user" || FlagName(arg).Contains("password", StringComparison.Ordinal)
+            || PasswordText.MayBeIn(arg));
 
     private static string FlagName(string arg) => arg.TrimStart('-').Split('=')[0];
 

@@ -54,7 +54,7 @@ internal sealed class DueBursts(int count, Report report)
         {
             var dueAt = _clock.GetUtcNow().AddDays(1);
             await Parallel.ForAsync(0, count, Concurrency, async (i, _) => await add(i, dueAt));
-            await Console.Error.WriteLineAsync($"{DateTime.Now:T} stored {count} for one time");
+            await Console.Error.WriteLineAsync($"{DateTime.Now:T} stored {count} for one time".AsMemory(), cancellationToken);
             await probes.OnNextAsync(DateTimeOffset.UtcNow);
             await services.WaitForGranaryIdleAsync(MaxDuration, cancellationToken);
             HandlingCounterGrain.LateMilliseconds.Clear();
@@ -66,7 +66,7 @@ internal sealed class DueBursts(int count, Report report)
             var burst = new Burst(
                 (Environment.CpuUsage.TotalTime - cpu).TotalSeconds, Stopwatch.GetElapsedTime(start).TotalSeconds,
                 HandlingCounterGrain.LateMilliseconds.Max());
-            await Console.Error.WriteLineAsync($"{DateTime.Now:T} {burst}");
+            await Console.Error.WriteLineAsync($"{DateTime.Now:T} {burst}".AsMemory(), cancellationToken);
             return burst;
 
             async Task<bool> Probe()

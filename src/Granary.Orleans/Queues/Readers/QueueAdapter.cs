@@ -26,13 +26,13 @@ internal sealed class QueueAdapter(QueueServices services, IServiceProvider host
         var retryTime = host.GetService<ILocalSiloDetails>() is null
             ? TimeSpan.Zero
             : host.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.MaxJoinAttemptTime;
-        await StartRetries.Run(async () => services.Layout = await Open(), services.Logger, retryTime, cancellationToken, waitsForRoom: false);
+        await StartRetries.Run(Open, services.Logger, retryTime, cancellationToken, waitsForRoom: false);
         return this;
 
-        async Task<QueueLayout> Open()
+        async Task Open()
         {
             await (host.GetService<SubscriberRecords>()?.Register(cancellationToken) ?? Task.CompletedTask);
-            return await QueueLayout.Open(services, () => IsOnlySilo(cancellationToken), cancellationToken);
+            services.Layout = await QueueLayout.Open(services, () => IsOnlySilo(cancellationToken), cancellationToken);
         }
     }
 
