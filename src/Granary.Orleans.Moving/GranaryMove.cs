@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using Granary.Client;
 using Granary.Orleans.Grains;
 using Granary.Orleans.Moving;
-using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;

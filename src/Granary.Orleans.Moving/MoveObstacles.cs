@@ -2,7 +2,6 @@ using Granary.Orleans.Directories;
 using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Serialization;
-using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;

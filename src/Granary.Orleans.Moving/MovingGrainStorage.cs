@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Granary.Client;
 using Granary.Orleans.Batching;
-using Granary.Orleans.Moving.Listing;
 using Granary.Orleans.Moving.Phases;
 using Granary.Orleans.Storage;
 using Orleans;

@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Granary.Hosting.Engines;
-using Granary.Mvcc.Keys;
 using Granary.Orleans.Server.Deployments;
 using Granary.Orleans.Server.Stores;
 using Granary.Orleans.Streams;

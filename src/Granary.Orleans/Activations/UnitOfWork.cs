@@ -1,8 +1,6 @@
 using Granary.Client;
 using Granary.Orleans.Batching;
-using Granary.Orleans.Expiry;
 using Granary.Orleans.Grains;
-using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;

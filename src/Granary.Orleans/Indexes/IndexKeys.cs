@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text;
 using Granary.Client;
-using Granary.Orleans.Storage;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 

@@ -1,6 +1,5 @@
 using Granary.Client;
 using Granary.Orleans.Queues.Subscribers;
-using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
