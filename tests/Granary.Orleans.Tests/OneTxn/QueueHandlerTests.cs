@@ -29,6 +29,25 @@ public sealed class QueueHandlerTests(BothServers servers)
         Assert.InRange((await cluster.Store.GetAsync(StateKey(cluster), Cancellation))!.Version, 3, 100);
     }
 
+    [Fact]
+    public async Task A_handler_that_unsubscribes_and_then_fails_gets_its_batch_again_and_nothing_later()
+    {
+        await using var cluster = await Start();
+        var stream = cluster.Stream<int>("any", "explicit");
+        var attempts = 0;
+        cluster.OnItem = (reader, item) =>
+            reader == "till" && item == TillGrain.Last && ++attempts == 1 ? throw new FormatException() : Task.CompletedTask;
+        await cluster.Grain<ITillGrain>("a").Subscribe(stream.StreamId);
+
+        await cluster.RestartAgents(() => Task.WhenAll(((int[])[1, 2, TillGrain.Last]).Select(item => stream.OnNextAsync(item))));
+        await cluster.AwaitEntries(0);
+        await stream.OnNextAsync(3);
+        await cluster.AwaitEntries(0);
+
+        var (stored, _) = await cluster.Grain<ITillGrain>("a").Items();
+        Assert.Equal([1, 2, TillGrain.Last], stored);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

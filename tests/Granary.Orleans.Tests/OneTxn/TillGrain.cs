@@ -32,6 +32,9 @@ internal sealed class TillGrain(QueueCluster cluster, GranaryOutbox outbox)
     /// <summary>From this number on, each is published to a stream of its own.</summary>
     public const int FannedOut = 1000;
 
+    /// <summary>At this number, it unsubscribes from the stream.</summary>
+    public const int Last = -999;
+
     private List<int> _copy = [];
 
     private IStreamProvider Streams => this.GetStreamProvider(GranaryQueueStreams.ProviderName);
@@ -51,6 +54,11 @@ internal sealed class TillGrain(QueueCluster cluster, GranaryOutbox outbox)
         State.Items.Add(item);
         _copy.Add(item);
         outbox.Add(Streams.GetStream<int>(QueueCluster.Implicit, item < FannedOut ? this.GetPrimaryKeyString() : $"{item}"), item);
+        if (item == Last && await Streams.GetStream<int>(stream).GetAllSubscriptionHandles() is [var handle])
+        {
+            await handle.UnsubscribeAsync();
+        }
+
         await cluster.OnItem("till", item);
     }
 

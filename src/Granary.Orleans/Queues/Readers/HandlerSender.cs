@@ -34,6 +34,7 @@ internal sealed class HandlerSender(QueueServices services, int queue, IServiceP
     {
         var loop = delivery.Loop;
         var batch = BatchOf(delivery);
+        loop.OnBatch(delivery.Position + batch.Messages.Length);
 
         // If the call fails without a response, any of its items may be the cause.
         loop.MaxItems = 1;

@@ -59,6 +59,7 @@ internal sealed class StreamSubscribers(StreamBacklog backlog, QueueReader reade
             return;
         }
 
+        CloseUnsubscribed();
         var passed = _lookedUpTo;
         foreach (var loop in _loops)
         {
@@ -137,7 +138,8 @@ internal sealed class StreamSubscribers(StreamBacklog backlog, QueueReader reade
         if (!ReferenceEquals(found, _found))
         {
             var current = found.Implicit.Concat(found.Explicit).ToDictionary(static one => one.Id);
-            _loops.FindAll(loop => !current.Remove(loop.Id)).ForEach(Close);
+            _loops.ForEach(loop => loop.IsUnsubscribed = !current.Remove(loop.Id));
+            CloseUnsubscribed();
             foreach (var added in current.Values)
             {
                 // An explicit subscription is younger than the last lookup. The items of a class have waited for it.
@@ -151,9 +153,12 @@ internal sealed class StreamSubscribers(StreamBacklog backlog, QueueReader reade
         Settle();
     }
 
-    private void Close(SubscriptionLoop loop)
+    private void CloseUnsubscribed()
     {
-        loop.Close();
-        _loops.Remove(loop);
+        while (_loops.Find(static loop => loop.MayClose) is { } loop)
+        {
+            loop.Close();
+            _loops.Remove(loop);
+        }
     }
 }

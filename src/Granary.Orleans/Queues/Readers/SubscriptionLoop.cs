@@ -18,6 +18,9 @@ internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscrib
     private long _batchBegunAt;
     private long _endAtBatch;
 
+    // The end of the last batch, until a lookup has shown that the subscription has outlasted it.
+    private long _batchEnd;
+
     public Guid Id => subscription.Id;
 
     public GrainId Subscriber => subscription.Subscriber;
@@ -55,6 +58,15 @@ internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscrib
 
     /// <summary>The message in which its last batch has ended.</summary>
     public (long Position, int HandledItems) PartlyHandled { get; set; }
+
+    /// <summary>Whether its subscription has ended. The loop is closed when it <see cref="MayClose"/>.</summary>
+    public bool IsUnsubscribed { get; set; }
+
+    /// <summary>A handler may unsubscribe and then fail, which undoes only its changes. So it still gets the items of that batch.</summary>
+    public bool MayClose => IsUnsubscribed && Position >= _batchEnd;
+
+    /// <summary>Records the position after the batch that its handler is about to get.</summary>
+    public void OnBatch(long end) => _batchEnd = IsUnsubscribed || subscription.IsImplicit ? _batchEnd : end;
 
     public void Wake()
     {
@@ -155,6 +167,7 @@ internal sealed class SubscriptionLoop(Subscription subscription, StreamSubscrib
         if (!subscription.IsImplicit && IsOpen && Position == delivery.Position)
         {
             await stream.LookUp();
+            OnBatch(end: 0);
         }
 
         return IsOpen && Position == delivery.Position;
