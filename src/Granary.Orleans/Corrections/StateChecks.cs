@@ -1,7 +1,7 @@
 using System.Reflection;
 using Granary.Client;
-using Granary.Orleans.Grains;
 using Granary.Orleans.Expiry;
+using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
