@@ -5,6 +5,7 @@ using Granary.Orleans.Expiry;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Queues;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Hosting;
 using Orleans.Reminders;
 using Orleans.Runtime;
 
@@ -34,6 +35,9 @@ public static class GranaryTestExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(clock);
+
+        // Orleans loads a reminder only shortly before its time, and skips a tick that a jump of the clock has passed until then.
+        services.PostConfigure<ReminderOptions>(static reminders => reminders.ReminderLoadingWindow = TimeSpan.FromDays(36_500));
         return services.AddSingleton(clock)
             .AddKeyedSingleton(KeyedService.AnyKey, TimeProvider.System)
             .AddKeyedSingleton<TimeProvider>(TimeProviderNames.Grains, (silo, _) => new GrainClock(clock, silo))
@@ -62,11 +66,25 @@ public static class GranaryTestExtensions
         {
             if (timeout != Timeout.InfiniteTimeSpan && Stopwatch.GetElapsedTime(start) > (timeout ?? DefaultTimeout))
             {
-                throw new TimeoutException($"The cluster has not become idle. {work}");
+                throw new TimeoutException($"The cluster has not become idle. {await FindFailure(silo, cancellationToken) ?? work}");
             }
 
             await Task.Delay(PollInterval, cancellationToken);
         }
+    }
+
+    private static async Task<string?> FindFailure(IServiceProvider silo, CancellationToken cancellationToken)
+    {
+        foreach (var letters in silo.GetKeyedServices<DeadLetters>(KeyedService.AnyKey))
+        {
+            if (await letters.ListFailingAsync(cancellationToken) is [var first, ..])
+            {
+                return $"{first.Subscriber} fails at an item of {first.StreamId}, which is retried for GranaryQueueOptions.RetryTime, " +
+                    $"in real time: {first.Error}";
+            }
+        }
+
+        return null;
     }
 
     // Until then, a state may have expired although no key shows it.

@@ -90,6 +90,21 @@ public sealed class ClusterClockTests(BothServers servers)
         await tick.Task.WaitAsync(Generous, Cancellation);
     }
 
+    [Fact]
+    public async Task A_jump_of_the_test_clock_fires_a_distant_reminder()
+    {
+        await using var cluster = new QueueCluster(servers.Of(Product.Granary).Address);
+        var time = new ObservedTime(TimeSpan.FromHours(20));
+        await AddSilo(cluster, time);
+        var reminded = cluster.Grain<IRemindedGrain>("a");
+        await reminded.Begin(TimeSpan.FromHours(20));
+        await time.Armed.Task.WaitAsync(Generous, Cancellation);
+
+        time.Advance(TimeSpan.FromDays(1));
+
+        await Eventually.Holds("the reminder has fired", async () => await reminded.Count() == 1, Generous, Cancellation);
+    }
+
     private static Task Schedule(QueueCluster cluster, int item, DateTimeOffset dueAt) => cluster.Services
         .GetRequiredService<GranaryScheduler>().ScheduleAsync(cluster.Stream<int>("r"), item, dueAt, cancellationToken: Cancellation);
 
@@ -97,4 +112,21 @@ public sealed class ClusterClockTests(BothServers servers)
         .UseGranaryReminderService()
         .AddGranaryExpiry<Account>(static account => Start.AddDays(account.Age))
         .Services.AddGranaryTestClock(clock));
+
+    // Orleans sets a reminder's timer after its registration has returned.
+    private sealed class ObservedTime(TimeSpan awaited) : FakeTimeProvider(ClusterClockTests.Start)
+    {
+        public TaskCompletionSource Armed { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            var timer = base.CreateTimer(callback, state, dueTime, period);
+            if (dueTime == awaited)
+            {
+                Armed.TrySetResult();
+            }
+
+            return timer;
+        }
+    }
 }

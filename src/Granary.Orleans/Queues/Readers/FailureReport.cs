@@ -55,7 +55,7 @@ internal sealed partial class FailureReport(QueueServices services, int queue)
         }
     }
 
-    [LoggerMessage(14, LogLevel.Warning, "{Subscriber} has failed at an item of {Stream}, which will be retried.{Suppressed}")]
+    [LoggerMessage(14, LogLevel.Warning, "{Subscriber} has failed at an item of {Stream}.{Suppressed}")]
     private static partial void LogFailed(ILogger logger, Exception exception, GrainId subscriber, StreamId stream, string suppressed);
 
     private static StoredFailure Describe(Delivery one) => new(
