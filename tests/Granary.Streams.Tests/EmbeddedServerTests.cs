@@ -69,8 +69,7 @@ public sealed class EmbeddedServerTests
         await storage.WriteStateAsync("s", subscriber.GetGrainId(), new GrainState<string>(""));
         await storage.WriteStateAsync("s", GrainId.Create("scripted", "a/scripted/g"), new GrainState<string>(""));
 
-        await script.Recorder.IsCalled(1);
-        Assert.Contains("/s/scripted/a/scripted/g/", Assert.Single(script.Recorder.Entries), StringComparison.Ordinal);
+        await script.Recorder.Receives("orleans/granary/storage/PubSubStore/s/scripted/a/scripted/g/state");
     }
 
     [Fact]
