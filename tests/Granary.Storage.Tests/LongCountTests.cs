@@ -13,14 +13,15 @@ public sealed class LongCountTests : IDisposable
     private const int Keys = 13_000;
 
     private readonly Replica _replica = new(new MemoryStore());
+    private readonly AppliedLog _log;
 
     public LongCountTests()
     {
-        var log = new AppliedLog(_replica);
+        _log = new AppliedLog(_replica);
         foreach (var chunk in Enumerable.Range(0, Keys).Chunk(100))
         {
             var puts = chunk.Select(number => new RequestOp { RequestPut = new() { Key = Key(number) } });
-            log.Write(new TxnRequest { Success = { puts } }, TestContext.Current.CancellationToken);
+            _log.Write(new TxnRequest { Success = { puts } }, TestContext.Current.CancellationToken);
         }
     }
 
@@ -52,6 +53,31 @@ public sealed class LongCountTests : IDisposable
             }
 
             Assert.Equal(ranges.Select(range => (long)range.To - range.From), counts.Select(count => count.Count));
+        }
+    }
+
+    [Fact]
+    public void A_count_at_an_old_revision_scans_only_the_parts_that_have_changed_since()
+    {
+        var keys = new KeyRange(Key(0), Key(Keys));
+        var revision = _replica.State.Revision;
+        Assert.Equal(Keys, Count(budget: int.MaxValue));
+
+        // More changes than the replica retains for its counts.
+        _log.Write(new DeleteRangeRequest { Key = Key(5000), RangeEnd = Key(5010) }, TestContext.Current.CancellationToken);
+        foreach (var chunk in Enumerable.Range(Keys + 1, 17_000).Chunk(100))
+        {
+            var puts = chunk.Select(number => new RequestOp { RequestPut = new() { Key = Key(number) } });
+            _log.Write(new TxnRequest { Success = { puts } }, TestContext.Current.CancellationToken);
+        }
+
+        Assert.Equal(Keys, Count(budget: 1000));
+
+        long Count(int budget)
+        {
+            using var view = _replica.View();
+            using var count = new RangeCount(view, keys, revision);
+            return count.Step(ref budget) ? count.Count : -1;
         }
     }
 

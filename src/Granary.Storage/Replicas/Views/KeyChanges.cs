@@ -6,7 +6,7 @@ namespace Granary.Storage.Replicas.Views;
 /// <param name="revision">The revision before the first change.</param>
 internal sealed class KeyChanges(long revision)
 {
-    // The later pages of a list read a recent revision. One that is older than these changes needs a scan.
+    // The later pages of a list read a recent revision. One that is older than these changes scans the changed parts.
     private const int MaxChanges = 1 << 14;
 
     // The limit on the total size of the keys.

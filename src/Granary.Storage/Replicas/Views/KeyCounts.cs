@@ -31,6 +31,9 @@ internal sealed class KeyCounts(long revision)
     private ByteString[] _starts = Beginning;
     private int[] _counts = [Unknown];
 
+    // No key of part i was created or deleted after this revision, so its count holds however old the retained changes are.
+    private long[] _changedAt = [0];
+
     /// <summary>Updates the counts. Call it in commit order, before the commits are visible.</summary>
     public void Add(IReadOnlyList<AppliedCommit> commits)
     {
@@ -67,7 +70,7 @@ internal sealed class KeyCounts(long revision)
         var end = keys.ExclusiveEnd();
         lock (_gate)
         {
-            if (_starts.Length == 1 || revision < _changes.Since)
+            if (_starts.Length == 1)
             {
                 return new KeyCount(0, [keys]);
             }
@@ -77,11 +80,14 @@ internal sealed class KeyCounts(long revision)
             var lastWhole = BeginsAt(last + 1, end) ? last : last - 1;
             var count = 0L;
             var uncounted = new List<KeyRange>();
+            var needsCorrection = false;
             for (var i = first; i <= last; i++)
             {
-                if (i >= firstWhole && i <= lastWhole && _counts[i] != Unknown)
+                var hasChanged = _changedAt[i] > revision;
+                if (i >= firstWhole && i <= lastWhole && _counts[i] != Unknown && (!hasChanged || revision >= _changes.Since))
                 {
                     count += _counts[i];
+                    needsCorrection |= hasChanged;
                 }
                 else
                 {
@@ -89,9 +95,9 @@ internal sealed class KeyCounts(long revision)
                 }
             }
 
-            foreach (var (_, key, difference) in _changes.After(revision))
+            foreach (var (_, key, difference) in needsCorrection ? _changes.After(revision) : [])
             {
-                var part = PartOf(_starts, key);
+                var part = keys.Contains(key) ? PartOf(_starts, key) : -1;
                 if (part >= firstWhole && part <= lastWhole && _counts[part] != Unknown)
                 {
                     count -= difference;
@@ -194,15 +200,18 @@ internal sealed class KeyCounts(long revision)
 
             var counts = parts.Select(static part => part.Count).ToArray();
             var starts = parts.Select(static part => part.Start).ToArray();
-            foreach (var (_, key, difference) in _changes.After(revision))
+            var changedAt = Array.ConvertAll(counts, _ => revision);
+            foreach (var (changed, key, difference) in _changes.After(revision))
             {
                 if (keys.Contains(key))
                 {
-                    counts[PartOf(starts, key)] += difference;
+                    var part = PartOf(starts, key);
+                    counts[part] += difference;
+                    changedAt[part] = Math.Max(changedAt[part], changed);
                 }
             }
 
-            Replace(first, last, starts, counts, end);
+            Replace(first, last, starts, counts, changedAt, end);
         }
     }
 
@@ -223,7 +232,9 @@ internal sealed class KeyCounts(long revision)
                 _empty.Remove(effect.KeyValue.Key);
             }
 
-            ref var count = ref _counts[PartOf(_starts, effect.KeyValue.Key)];
+            var part = PartOf(_starts, effect.KeyValue.Key);
+            _changedAt[part] = commit.Revision;
+            ref var count = ref _counts[part];
             if (count != Unknown)
             {
                 count += difference;
@@ -232,7 +243,7 @@ internal sealed class KeyCounts(long revision)
         }
     }
 
-    private void Replace(int first, int last, ByteString[] starts, int[] counts, ByteString? end)
+    private void Replace(int first, int last, ByteString[] starts, int[] counts, long[] changedAt, ByteString? end)
     {
         var before = _starts[first].Equals(starts[0]) ? first : first + 1;
         var hasRest = !BeginsAt(last + 1, end);
@@ -245,12 +256,14 @@ internal sealed class KeyCounts(long revision)
 
         _starts = allStarts;
         _counts = [.. _counts[..before], .. counts, .. hasRest ? [Unknown] : Array.Empty<int>(), .. _counts[(last + 1)..]];
+        _changedAt = [.. _changedAt[..before], .. changedAt, .. new long[hasRest ? 1 : 0], .. _changedAt[(last + 1)..]];
     }
 
     private void Forget()
     {
         _starts = Beginning;
         _counts = [Unknown];
+        _changedAt = [0];
     }
 
     /// <summary>
