@@ -10,10 +10,12 @@ namespace Granary.Benchmarks.Providers;
 /// <summary>Compares Orleans providers for Redis, PostgreSQL and Granary: grain state, reminders and the grain directory.</summary>
 internal sealed class OrleansComparison(CompareOptions options, Report report)
 {
-    private const string StateKeys = "orleans/dev/storage/compared/state/compared/key/";
+    private const string StateKeys = "orleans/default/storage/compared/state/compared/key/";
 
     // The runtime recompiles hot methods in the background, which takes CPU time from the first rounds.
     private const int WarmUpRounds = 2;
+
+    private static readonly string[] Splits = [$"{StateKeys}000025", $"{StateKeys}000050", $"{StateKeys}000075"];
 
     /// <summary>Measures, and prints a table for each of Granary's deployments beside each other store.</summary>
     public async Task Run(CancellationToken cancellationToken)
@@ -25,8 +27,7 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         await using var members = await RaftGroup.Start(Product.Granary, 3, cancellationToken);
         var secret = RandomNumberGenerator.GetHexString(64);
         await using var closed = await RaftGroup.Start(Product.Granary, 3, cancellationToken, $"--secret={secret}");
-        await using var split = await Server.Start(
-            Product.Granary, cancellationToken, $"--initial-range-splits={StateKeys}000025,{StateKeys}000050,{StateKeys}000075");
+        await using var split = await Server.Start(Product.Granary, cancellationToken, $"--initial-range-splits={string.Join(',', Splits)}");
         await using var onRedis = await ComparedSilo.Start("Redis", silo => AddRedis(silo, $"127.0.0.1:{redis.Port}"));
         await using var onPostgres = await ComparedSilo.Start("PostgreSQL", silo => AddAdoNet(silo, postgres.ConnectionString()));
         await using var remote = await ComparedSilo.Start("Granary", OrleansProviders.AddGranary, server);
@@ -55,6 +56,7 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
             }
         }
 
+        await RequireStatesInEachRange(split, cancellationToken);
         foreach (var other in others)
         {
             Array.ForEach(ours, providers => Print(other, providers));
@@ -66,6 +68,20 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         {
             silo.Configuration["Granary:Secret"] = secret;
             OrleansProviders.AddGranary(silo);
+        }
+    }
+
+    private static async Task RequireStatesInEachRange(Server server, CancellationToken cancellationToken)
+    {
+        await using var client = new Client.GranaryClient(server.Address);
+        Client.Bytes[] bounds = [StateKeys, .. Splits, Client.KeyRange.Prefix(StateKeys).End];
+        foreach (var (start, end) in bounds.Zip(bounds.Skip(1)))
+        {
+            var read = await client.RangeAsync(Client.KeyRange.Between(start, end), new() { CountOnly = true }, cancellationToken);
+            if (read.Count == 0)
+            {
+                throw new InvalidOperationException($"The key range at {start} has no state. Adjust the splits to the load's keys.");
+            }
         }
     }
 
