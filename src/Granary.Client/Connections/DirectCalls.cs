@@ -67,6 +67,9 @@ internal abstract class DirectCalls : ICalls
 
     public abstract IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken);
 
+    public virtual IAsyncEnumerable<WatchPart> WatchWithProgress(
+        WatchCreateRequest request, WatchProgress progress, CancellationToken token) => Watch(request, token);
+
     public abstract IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken);
 
     public void Dispose()

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Granary.Protos;
 using Grpc.Core;
@@ -57,6 +58,27 @@ internal sealed class GrpcCalls : ICalls
     public IAsyncEnumerable<WatchPart> Watch(
         WatchCreateRequest request, Action<IClientStreamWriter<WatchRequest>>? opened, CancellationToken cancellationToken) =>
         _streams.Watch(request, opened, cancellationToken);
+
+    public async IAsyncEnumerable<WatchPart> WatchWithProgress(
+        WatchCreateRequest request, WatchProgress progress, [EnumeratorCancellation] CancellationToken token)
+    {
+        var isReliable = await ProgressRequests.AreReliable(this, token).ConfigureAwait(false);
+        using var ended = new CancellationTokenSource();
+        var ending = ended.Token;
+        try
+        {
+            await foreach (var part in Watch(request, isReliable ? Serve : null, token).ConfigureAwait(false))
+            {
+                yield return part;
+            }
+        }
+        finally
+        {
+            await ended.CancelAsync().ConfigureAwait(false);
+        }
+
+        void Serve(IClientStreamWriter<WatchRequest> requests) => _ = progress.Serve(next => requests.WriteAsync(next, ending), ending);
+    }
 
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
         _streams.Snapshot(request, cancellationToken);

@@ -40,6 +40,10 @@ internal interface ICalls : IDisposable
     /// <summary>Opens a watch stream on one server. It is not resumed after an interruption.</summary>
     IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken);
 
+    /// <summary>The same, with a stream that serves <paramref name="progress"/> if its transport and its server can.</summary>
+    IAsyncEnumerable<WatchPart> WatchWithProgress(WatchCreateRequest request, WatchProgress progress, CancellationToken token) =>
+        Watch(request, token);
+
     /// <summary>Streams a snapshot from one server.</summary>
     IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken);
 

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Granary.Client.Connections;
 using Granary.Protos;
@@ -34,16 +33,11 @@ internal sealed class PrefixedCalls(ICalls calls, byte[] prefix) : ICalls
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse> => calls.InvokePinned(method, request, affinity, timeout, cancellationToken);
 
-    public async IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, [EnumeratorCancellation] CancellationToken cancellationToken)
-    {
-        // A watch takes an empty key for the first possible one, instead of rejecting it.
-        var start = request.Key.IsEmpty ? KeyRange.All.Key.Wrapped : request.Key;
-        var confined = new WatchCreateRequest(request) { Key = Key(start), RangeEnd = End(request.RangeEnd) };
-        await foreach (var part in calls.Watch(confined, cancellationToken).ConfigureAwait(false))
-        {
-            yield return part with { Events = Array.ConvertAll(part.Events, Relative) };
-        }
-    }
+    public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>
+        calls.Watch(Confine(request), cancellationToken).Select(Relative);
+
+    public IAsyncEnumerable<WatchPart> WatchWithProgress(WatchCreateRequest request, WatchProgress progress, CancellationToken token) =>
+        calls.WatchWithProgress(Confine(request), progress, token).Select(Relative);
 
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
         calls.Snapshot(request, cancellationToken);
@@ -52,6 +46,15 @@ internal sealed class PrefixedCalls(ICalls calls, byte[] prefix) : ICalls
     {
         // The connections belong to the original client.
     }
+
+    private WatchCreateRequest Confine(WatchCreateRequest request)
+    {
+        // A watch takes an empty key for the first possible one, instead of rejecting it.
+        var start = request.Key.IsEmpty ? KeyRange.All.Key.Wrapped : request.Key;
+        return new WatchCreateRequest(request) { Key = Key(start), RangeEnd = End(request.RangeEnd) };
+    }
+
+    private WatchPart Relative(WatchPart part) => part with { Events = Array.ConvertAll(part.Events, Relative) };
 
     private void AddPrefix(IMessage? message)
     {

@@ -28,6 +28,9 @@ public sealed record WatchOptions
     /// <summary>The cluster that has reported that revision, or 0 if it is unknown.</summary>
     internal ulong KnownCluster { get; private init; }
 
+    /// <summary>Through which its owner asks for progress updates, or null.</summary>
+    internal WatchProgress? Progress { get; init; }
+
     /// <summary>Returns the options of a watch that continues a read.</summary>
     internal static WatchOptions After(long revision, ulong cluster = 0) =>
         new() { StartRevision = revision + 1, KnownRevision = revision, KnownCluster = cluster };

@@ -35,7 +35,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
             if (_next > 0 || await TryReadStartRevision(cancellationToken).ConfigureAwait(false))
             {
                 var openedAt = time.GetTimestamp();
-                await using var parts = calls.Watch(options.Request(range, _next), cancellationToken).GetAsyncEnumerator(cancellationToken);
+                await using var parts = Open(cancellationToken).GetAsyncEnumerator(cancellationToken);
                 while (await HasNext(parts, cancellationToken).ConfigureAwait(false))
                 {
                     var isCreation = parts.Current.IsCreation;
@@ -68,6 +68,14 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
 
             await Task.Delay(backoff, time, cancellationToken).ConfigureAwait(false);
         }
+    }
+
+    private IAsyncEnumerable<WatchPart> Open(CancellationToken cancellationToken)
+    {
+        var request = options.Request(range, _next);
+        return options.Progress is { } progress
+            ? calls.WatchWithProgress(request, progress, cancellationToken)
+            : calls.Watch(request, cancellationToken);
     }
 
     // Reads the revision to start after. The watch's first response cannot supply it, because it may be created after the first changes.

@@ -30,12 +30,15 @@ internal sealed class InProcessAdapter(RpcMethods methods, RequestPipeline pipel
         return exchange.Response ?? throw AsRpc(EtcdError.Stopped);
     }
 
-    /// <summary>Makes a call with one request and a stream of responses.</summary>
+    /// <summary>Makes a call with a stream of responses. Without a stream of requests, it has only the first.</summary>
     /// <exception cref="RpcException">The call has failed.</exception>
-    public async Task Stream(IMessage request, IResponseStream<IMessage> responses, InProcessCall call)
+    public async Task Stream(
+        IMessage request, IResponseStream<IMessage> responses, InProcessCall call, IRequestStream<IMessage>? requests = null)
     {
         var method = MethodOf(call);
-        var serving = method.Duplex is null ? pipeline.ServerStream(method, request, responses, call) : pipeline.Duplex(method, new SingleExchange(request), responses, call);
+        var serving = method.Duplex is null
+            ? pipeline.ServerStream(method, request, responses, call)
+            : pipeline.Duplex(method, requests ?? new SingleExchange(request), responses, call);
         if (await serving.ConfigureAwait(false) is { } failure)
         {
             throw AsRpc(failure.Error);

@@ -17,13 +17,15 @@ internal sealed class InProcessCalls(InProcessAdapter adapter, TimeSpan callTime
     protected override bool IsRetryable(CallKind kind, RpcException failure, int attempt) =>
         !adapter.ApplicationCalls.AreEnding && base.IsRetryable(kind, failure, attempt);
 
-    // The hub retains the keys, whose arrays belong to the caller.
     public override IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>
-        Stream(WatchMethod, new WatchRequest { CreateRequest = Copy(request) }, static response => WatchPart.Of((WatchResponse)response), cancellationToken);
+        OpenWatch(request, progress: null, cancellationToken);
+
+    public override IAsyncEnumerable<WatchPart> WatchWithProgress(
+        WatchCreateRequest request, WatchProgress progress, CancellationToken token) => OpenWatch(request, progress, token);
 
     // Copy each response, because the service reuses a blob's buffer.
     public override IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
-        Stream(SnapshotMethod, request, static response => Copy((SnapshotResponse)response), cancellationToken);
+        Stream(SnapshotMethod, request, static response => Copy((SnapshotResponse)response), progress: null, cancellationToken);
 
     protected override async Task<TResponse> Attempt<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, TimeSpan timeout, CancellationToken cancellationToken)
@@ -39,9 +41,18 @@ internal sealed class InProcessCalls(InProcessAdapter adapter, TimeSpan callTime
         return (TResponse)await adapter.Call(method.Kind == CallKind.Write ? Copy(request) : request, call).ConfigureAwait(false);
     }
 
-    private async IAsyncEnumerable<T> Stream<T>(string method, IMessage request, Func<IMessage, T> convert, [EnumeratorCancellation] CancellationToken cancellationToken)
+    private IAsyncEnumerable<WatchPart> OpenWatch(WatchCreateRequest request, WatchProgress? progress, CancellationToken token)
     {
-        var stream = new InProcessStream<T>(adapter, method, request, _origin, convert, cancellationToken);
+        // The hub retains the keys, whose arrays belong to the caller.
+        var first = new WatchRequest { CreateRequest = Copy(request) };
+        return Stream(WatchMethod, first, static response => WatchPart.Of((WatchResponse)response), progress, token);
+    }
+
+    private async IAsyncEnumerable<T> Stream<T>(
+        string method, IMessage request, Func<IMessage, T> convert, WatchProgress? progress,
+        [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        var stream = new InProcessStream<T>(adapter, method, request, _origin, convert, progress, cancellationToken);
         await using var _ = stream.ConfigureAwait(false);
         while (true)
         {

@@ -1,11 +1,12 @@
 using System.Threading.Channels;
 using Google.Protobuf;
+using Granary.Client;
 using Granary.Protos;
 using Orleans.Runtime;
 
 namespace Granary.Hosting.InProcess;
 
-/// <summary>A running call with one request and a stream of responses. Disposing of it cancels the call.</summary>
+/// <summary>A running call with a stream of responses. Disposing of it cancels the call.</summary>
 internal sealed class InProcessStream<T> : IAsyncDisposable
 {
     // The number of unread responses at which the service waits.
@@ -13,16 +14,23 @@ internal sealed class InProcessStream<T> : IAsyncDisposable
 
     private readonly Channel<T> _responses = Channel.CreateBounded<T>(new BoundedChannelOptions(MaxUnreadResponses) { SingleReader = true, SingleWriter = true });
     private readonly CancellationTokenSource _ends;
+    private readonly ChannelRequests? _requests;
     private readonly Task _serving;
 
     public InProcessStream(
-        InProcessAdapter adapter, string method, IMessage request, CallOrigin origin, Func<IMessage, T> convert,
+        InProcessAdapter adapter, string method, IMessage request, CallOrigin origin, Func<IMessage, T> convert, WatchProgress? progress,
         CancellationToken cancellationToken)
     {
         _ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
 
         // As over gRPC, a watch ends when its member loses the leader.
         var call = new InProcessCall(method, origin, requiresLeader: request is WatchRequest, _ends.Token, _ends.Token);
+
+        if (progress is not null)
+        {
+            _requests = new ChannelRequests(request);
+            _ = progress.Serve(_requests.Add, _ends.Token);
+        }
 
         // The service must not run in the turns of the calling grain, or with its request context.
         _serving = Task.Run(() => Serve(adapter, request, new ChannelResponses<T>(_responses.Writer, convert), call), CancellationToken.None);
@@ -46,7 +54,7 @@ internal sealed class InProcessStream<T> : IAsyncDisposable
         {
             using (call)
             {
-                await adapter.Stream(request, responses, call);
+                await adapter.Stream(request, responses, call, _requests);
             }
 
             _responses.Writer.Complete();

@@ -59,6 +59,9 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
     public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>
         Stream((calls, token) => calls.Watch(request, token), cancellationToken);
 
+    public IAsyncEnumerable<WatchPart> WatchWithProgress(WatchCreateRequest request, WatchProgress progress, CancellationToken token) =>
+        Stream((calls, routeToken) => calls.WatchWithProgress(request, progress, routeToken), token);
+
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
         Stream((calls, token) => calls.Snapshot(request, token), cancellationToken);
 

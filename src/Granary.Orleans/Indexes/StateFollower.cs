@@ -16,11 +16,13 @@ internal sealed partial class StateFollower(
 {
     private const int ConcurrentReads = 32;
 
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan ShortDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly StateIndex[] _indexes = [.. indexes];
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
     private readonly MessageThrottle _failures = new(TimeProvider.System, TimeSpan.FromMinutes(1));
+    private readonly WatchProgress _progress = new();
     private readonly Lock _gate = new();
 
     // An index changes its folder only between two updates of the watch.
@@ -106,7 +108,7 @@ internal sealed partial class StateFollower(
                     compacted = null;
                 }
 
-                var options = WatchOptions.After(Revision) with { ReportProgress = true };
+                var options = WatchOptions.After(Revision) with { ReportProgress = true, Progress = _progress };
                 await foreach (var update in client.WatchAsync(KeyRange.Prefix(keys.States), options, cancellationToken))
                 {
                     var hasChanges = await TakeInTurn(update, cancellationToken);
@@ -137,7 +139,7 @@ internal sealed partial class StateFollower(
 
     /// <summary>Waits until the follower has reached a revision of the store.</summary>
     /// <param name="revision">The revision.</param>
-    /// <param name="isMarked">Whether that revision has a mark. Otherwise it may have no event, so a mark is put after it.</param>
+    /// <param name="isMarked">Whether that revision has a mark. Otherwise it may have no event, so the watch must be woken.</param>
     /// <param name="cancellationToken">A token that ends the wait.</param>
     public async Task Reach(long revision, bool isMarked, CancellationToken cancellationToken)
     {
@@ -145,6 +147,7 @@ internal sealed partial class StateFollower(
         {
             Task advanced;
             Task? marking = null;
+            bool hasAsked;
             lock (_gate)
             {
                 if (_revision >= revision)
@@ -153,16 +156,28 @@ internal sealed partial class StateFollower(
                 }
 
                 advanced = (_advanced ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
-                if (!isMarked && !(_marking is { IsCompletedSuccessfully: true } && _marking.Result.Revision >= revision))
+                var hasMark = isMarked || (_marking is { IsCompletedSuccessfully: true } && _marking.Result.Revision >= revision);
+                hasAsked = !hasMark && _progress.TryRequest();
+                if (!hasMark && !hasAsked)
                 {
                     marking = _marking = _marking is { IsCompleted: false } ? _marking : Task.Run(PutMark, CancellationToken.None);
                 }
             }
 
-            await await Task.WhenAny(advanced, marking ?? advanced).WaitAsync(cancellationToken);
+            if (hasAsked)
+            {
+                // A server ignores the request while the watch is behind.
+                await advanced.WaitAsync(ProgressInterval, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+                cancellationToken.ThrowIfCancellationRequested();
+            }
+            else
+            {
+                await await Task.WhenAny(advanced, marking ?? advanced).WaitAsync(cancellationToken);
+            }
         }
 
-        // Progress requests would need no write, but some versions of etcd respond to them before the events.
+        // For a relay, and for the versions of etcd that respond to a progress request before they send the events.
         Task<TxnResult> PutMark() => _batcher.Write(new StoreWrite(keys.Mark, ValueBytes: 0) { Mark = Mark }, CancellationToken.None);
     }
 
@@ -173,9 +188,12 @@ internal sealed partial class StateFollower(
     {
         lock (_gate)
         {
-            Interlocked.Exchange(ref _revision, revision);
-            _advanced?.SetResult();
-            _advanced = null;
+            // A member that lags reports the same revision again, which must not cause the next request at once.
+            if (Interlocked.Exchange(ref _revision, revision) != revision)
+            {
+                _advanced?.SetResult();
+                _advanced = null;
+            }
         }
     }
 

@@ -13,6 +13,9 @@ internal sealed class FaultyCalls(ICalls calls) : ICalls
     /// <summary>Runs before each write is sent, and decides about it.</summary>
     public Func<IMessage, Task<WriteFault>> OnWrite { get; set; } = static _ => Task.FromResult(WriteFault.None);
 
+    /// <summary>Whether new watches take progress requests. Those of an old etcd do not.</summary>
+    public bool HasProgress { get; set; } = true;
+
     /// <summary>Whether calls fail as in a killed process. Those for the membership table work, or Orleans would never stop.</summary>
     public bool IsCut { get; set; }
 
@@ -53,6 +56,9 @@ internal sealed class FaultyCalls(ICalls calls) : ICalls
 
     public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>
         calls.Watch(request, cancellationToken);
+
+    public IAsyncEnumerable<WatchPart> WatchWithProgress(WatchCreateRequest request, WatchProgress progress, CancellationToken token) =>
+        HasProgress ? calls.WatchWithProgress(request, progress, token) : calls.Watch(request, token);
 
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
         calls.Snapshot(request, cancellationToken);

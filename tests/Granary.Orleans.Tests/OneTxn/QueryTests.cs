@@ -28,6 +28,35 @@ public abstract class QueryTests(BothServers servers, Product product) : IAsyncL
     }
 
     [Fact]
+    public async Task A_query_sees_a_foreign_write_and_needs_no_write_of_its_own()
+    {
+        await _cluster.Save("a", new Account { Age = 1 });
+        _cluster.Hosts[0].Calls().OnWrite =
+            static request => Task.FromResult(FaultyCalls.HasKey(request, "/membership/") ? WriteFault.None : WriteFault.LostRequest);
+
+        await _cluster.Edit("b", new Account { Age = 1 });
+        await _cluster.Store.PutAsync($"{_cluster.Prefix}unrelated", "", cancellationToken: Cancellation);
+
+        Assert.Equal(["a", "b"], await States.Find<Account>("age", 1).Keys());
+        _cluster.Hosts[0].Calls().OnWrite = static _ => Task.FromResult(WriteFault.None);
+    }
+
+    [Fact]
+    public async Task A_query_sees_a_foreign_write_without_progress_requests_too()
+    {
+        await _cluster.Redeploy(static silo =>
+        {
+            AccountCluster.AddIndexes(silo);
+            FaultyCalls.Of(silo).HasProgress = false;
+        });
+
+        await _cluster.Edit("b", new Account { Age = 1 });
+        await _cluster.Store.PutAsync($"{_cluster.Prefix}unrelated", "", cancellationToken: Cancellation);
+
+        Assert.Equal(["b"], await States.Find<Account>("age", 1).Keys());
+    }
+
+    [Fact]
     public async Task A_list_has_the_grains_with_that_state_and_prefix_and_activates_none()
     {
         var large = new string('n', 3 * AccountCluster.ChunkBytes);
