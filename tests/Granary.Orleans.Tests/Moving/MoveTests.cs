@@ -357,8 +357,8 @@ public abstract class MoveTests(BothServers servers) : IAsyncLifetime
         // The record, the reminders and their mark; two moves, a write, a tombstone and a deletion; two changes of reminders.
         Assert.InRange(await CountKills(Stage.In), 10, 11);
 
-        // The record, a clear, a write, two changes of reminders, and the completion.
-        Assert.Equal(6, await CountKills(Stage.Back));
+        // The model with the old providers, the record, a clear, a write, two changes of reminders, and the completion.
+        Assert.Equal(7, await CountKills(Stage.Back));
         await using var again = await App.Start(Stage.Old);
         Assert.Equal((int[])[2, 0, 1], await again.Values("changed", "cleared", "unread"));
         Assert.Equal(["begun", "kept"], await again.RemindedKeys());
