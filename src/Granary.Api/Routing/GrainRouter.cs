@@ -8,6 +8,7 @@ using Granary.Grains.Placement;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Replication.Roles;
@@ -45,6 +46,15 @@ internal sealed class GrainRouter(
     {
         _ = Reader(request.Key);
         var response = keys.Range(request, caller, cancellationToken);
+        ThrowIfDeclaredDead();
+        return response;
+    }
+
+    /// <inheritdoc cref="KeyReads.TrySmallTxn"/>
+    public TxnResponse? TryReadSmallTxn(TxnRequest request, Caller caller)
+    {
+        _ = Reader(TxnShape.FirstKey(request));
+        var response = keys.TrySmallTxn(request, caller);
         ThrowIfDeclaredDead();
         return response;
     }

@@ -81,7 +81,8 @@ internal sealed class Keyspace(GrainRouter router, ReadBarrier barrier, LeaderWr
         }
 
         var first = TxnShape.FirstKey(request);
-        var response = await Scan(first, reader => reader.Txn(request, caller, reservation, deadline.Token), reservation, deadline);
+        var response = router.TryReadSmallTxn(request, caller)
+            ?? await Scan(first, reader => reader.Txn(request, caller, reservation, deadline.Token), reservation, deadline);
         member.Complete(response.Header);
         return response;
     }

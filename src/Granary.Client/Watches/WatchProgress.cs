@@ -1,5 +1,5 @@
 using System.Threading.Channels;
-using Etcdserverpb;
+using Granary.Protos;
 
 namespace Granary.Client;
 

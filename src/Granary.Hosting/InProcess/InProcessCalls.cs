@@ -52,7 +52,7 @@ internal sealed class InProcessCalls(InProcessAdapter adapter, TimeSpan callTime
         string method, IMessage request, Func<IMessage, T> convert, WatchProgress? progress,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var stream = new InProcessStream<T>(adapter, method, request, _origin, convert, progress, cancellationToken);
+        var stream = new InProcessStream<T>(adapter, method, request, _origin, convert, cancellationToken, progress);
         await using var _ = stream.ConfigureAwait(false);
         while (true)
         {

@@ -18,8 +18,8 @@ internal sealed class InProcessStream<T> : IAsyncDisposable
     private readonly Task _serving;
 
     public InProcessStream(
-        InProcessAdapter adapter, string method, IMessage request, CallOrigin origin, Func<IMessage, T> convert, WatchProgress? progress,
-        CancellationToken cancellationToken)
+        InProcessAdapter adapter, string method, IMessage request, CallOrigin origin, Func<IMessage, T> convert,
+        CancellationToken cancellationToken, WatchProgress? progress = null)
     {
         _ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
 
