@@ -27,7 +27,8 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         await using var members = await RaftGroup.Start(Product.Granary, 3, cancellationToken);
         var secret = RandomNumberGenerator.GetHexString(64);
         await using var closed = await RaftGroup.Start(Product.Granary, 3, cancellationToken, $"--secret={secret}");
-        await using var split = await Server.Start(Product.Granary, cancellationToken, $"--initial-range-splits={string.Join(',', Splits)}");
+        await using var split = await Server.Start(
+            Product.Granary, cancellationToken, $"--initial-range-splits={string.Join(',', Splits)}");
         await using var onRedis = await ComparedSilo.Start("Redis", silo => AddRedis(silo, $"127.0.0.1:{redis.Port}"));
         await using var onPostgres = await ComparedSilo.Start("PostgreSQL", silo => AddAdoNet(silo, postgres.ConnectionString()));
         await using var remote = await ComparedSilo.Start("Granary", OrleansProviders.AddGranary, server);
