@@ -34,10 +34,10 @@ internal sealed class PrefixedCalls(ICalls calls, byte[] prefix) : ICalls
         where TResponse : class, IMessage<TResponse> => calls.InvokePinned(method, request, affinity, timeout, cancellationToken);
 
     public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>
-        calls.Watch(Confine(request), cancellationToken).Select(Relative);
+        Relative(calls.Watch(Confine(request), cancellationToken));
 
     public IAsyncEnumerable<WatchPart> WatchWithProgress(WatchCreateRequest request, WatchProgress progress, CancellationToken token) =>
-        calls.WatchWithProgress(Confine(request), progress, token).Select(Relative);
+        Relative(calls.WatchWithProgress(Confine(request), progress, token));
 
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
         calls.Snapshot(request, cancellationToken);
@@ -54,7 +54,13 @@ internal sealed class PrefixedCalls(ICalls calls, byte[] prefix) : ICalls
         return new WatchCreateRequest(request) { Key = Key(start), RangeEnd = End(request.RangeEnd) };
     }
 
-    private WatchPart Relative(WatchPart part) => part with { Events = Array.ConvertAll(part.Events, Relative) };
+    private async IAsyncEnumerable<WatchPart> Relative(IAsyncEnumerable<WatchPart> parts)
+    {
+        await foreach (var part in parts.ConfigureAwait(false))
+        {
+            yield return part with { Events = Array.ConvertAll(part.Events, Relative) };
+        }
+    }
 
     private void AddPrefix(IMessage? message)
     {
