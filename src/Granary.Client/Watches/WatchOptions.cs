@@ -1,3 +1,4 @@
+using Granary.Client.Connections;
 using Granary.Protos;
 
 namespace Granary.Client;

@@ -1,6 +1,6 @@
 using System.Threading.Channels;
 using Google.Protobuf;
-using Granary.Client;
+using Granary.Client.Connections;
 using Granary.Protos;
 using Orleans.Runtime;
 

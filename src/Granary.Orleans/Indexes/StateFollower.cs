@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Granary.Client;
+using Granary.Client.Connections;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Storage;
 using Granary.Platform;

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Granary.Client;
+using Granary.Client.Connections;
 using Granary.Protos;
 using Granary.Server.Commands;
 using Grpc.Core;

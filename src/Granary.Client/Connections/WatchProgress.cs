@@ -1,7 +1,7 @@
 using System.Threading.Channels;
 using Granary.Protos;
 
-namespace Granary.Client;
+namespace Granary.Client.Connections;
 
 /// <summary>Lets the owner of a watch ask for a progress update at any time, across the watch's reconnections. It is thread-safe.</summary>
 internal sealed class WatchProgress

@@ -1,8 +1,7 @@
-using Granary.Client.Connections;
 using Granary.Protos;
 using Grpc.Core;
 
-namespace Granary.Client;
+namespace Granary.Client.Connections;
 
 /// <summary>Asks a server how far a watch has come, which its events do not show while only other keys change.</summary>
 internal static class ProgressRequests
