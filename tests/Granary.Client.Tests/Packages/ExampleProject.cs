@@ -61,8 +61,9 @@ internal sealed class ExampleProject : IDisposable
     /// <summary>Builds the program for the installed runtime, and returns its path.</summary>
     public async Task<string> Build()
     {
-        await PackageFeed.Run(Folder, "dotnet", "build", "-o", "built");
-        return Path.Combine(Folder, "built", "example");
+        // In any other folder, an application counts as published, and refuses its default data directory.
+        await PackageFeed.Run(Folder, "dotnet", "build", "-o", "bin/Debug");
+        return Path.Combine(Folder, "bin", "Debug", "example");
     }
 
     /// <summary>Publishes the program with its own runtime, and returns its path. Any incompatibility is a warning, and therefore an error.</summary>
@@ -95,7 +96,7 @@ internal sealed class ExampleProject : IDisposable
             return Environment.GetEnvironmentVariable("GRANARY_ORLEANS_VERSION") ?? pins.Descendants("OrleansVersion").First().Value;
         }
 
-        var pin = pins.Descendants("PackageVersion").Single(one => one.Attribute("Include")!.Value == package);
+        var pin = pins.Descendants("PackageVersion").Single(one => one.Attribute("Include")?.Value == package);
         return pin.Attribute("Version")!.Value;
     }
 }
