@@ -63,11 +63,26 @@ internal sealed class GrpcCalls : ICalls
         WatchCreateRequest request, WatchProgress progress, [EnumeratorCancellation] CancellationToken token)
     {
         var isReliable = await ProgressRequests.AreReliable(this, token).ConfigureAwait(false);
+        var parts = isReliable ? WatchAndSend(request, Serve, token) : Watch(request, token);
+        await foreach (var part in parts.ConfigureAwait(false))
+        {
+            yield return part;
+        }
+
+        Task Serve(IClientStreamWriter<WatchRequest> requests, CancellationToken ended) =>
+            progress.Serve(next => requests.WriteAsync(next, ended), ended);
+    }
+
+    /// <summary>Opens a watch stream, on which <paramref name="send"/> writes further requests until the watch ends.</summary>
+    public async IAsyncEnumerable<WatchPart> WatchAndSend(
+        WatchCreateRequest request, Func<IClientStreamWriter<WatchRequest>, CancellationToken, Task> send,
+        [EnumeratorCancellation] CancellationToken token)
+    {
         using var ended = new CancellationTokenSource();
         var ending = ended.Token;
         try
         {
-            await foreach (var part in Watch(request, isReliable ? Serve : null, token).ConfigureAwait(false))
+            await foreach (var part in Watch(request, requests => _ = Send(requests), token).ConfigureAwait(false))
             {
                 yield return part;
             }
@@ -77,7 +92,9 @@ internal sealed class GrpcCalls : ICalls
             await ended.CancelAsync().ConfigureAwait(false);
         }
 
-        void Serve(IClientStreamWriter<WatchRequest> requests) => _ = progress.Serve(next => requests.WriteAsync(next, ending), ending);
+        // A request fails only with its watch, which reports the reason itself.
+        async Task Send(IClientStreamWriter<WatchRequest> requests) =>
+            await send(requests, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>

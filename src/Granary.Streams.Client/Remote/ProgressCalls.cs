@@ -31,23 +31,16 @@ internal sealed class ProgressCalls(GrpcCalls calls, TimeSpan interval) : ICalls
     public async IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         _isReliable ??= await ProgressRequests.AreReliable(calls, cancellationToken);
-        using var ended = new CancellationTokenSource();
-        var token = ended.Token;
-        try
+        var parts = _isReliable.Value
+            ? calls.WatchAndSend(request, RequestProgress, cancellationToken)
+            : calls.Watch(request, cancellationToken);
+        await foreach (var part in parts)
         {
-            await foreach (var part in calls.Watch(request, _isReliable.Value ? RequestProgress : null, cancellationToken))
-            {
-                yield return part;
-            }
-        }
-        finally
-        {
-            await ended.CancelAsync();
+            yield return part;
         }
 
-        // A request fails only with its watch, which reports the reason itself.
-        void RequestProgress(Grpc.Core.IClientStreamWriter<WatchRequest> requests) =>
-            ProgressRequests.Send(requests, interval, TimeProvider.System, token).Ignore();
+        Task RequestProgress(Grpc.Core.IClientStreamWriter<WatchRequest> requests, CancellationToken ended) =>
+            ProgressRequests.Send(requests, interval, TimeProvider.System, ended);
     }
 
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
