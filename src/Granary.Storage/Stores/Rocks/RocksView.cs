@@ -44,9 +44,9 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
         try
         {
             var value = slice == 0 ? [] : ValueOf(slice);
-            if (mode == ReadMode.CachedOnly && value.IsEmpty)
+            if (mode == ReadMode.CachedOnly && slice != 0 && value.IsEmpty)
             {
-                // Without the disk, RocksDB may only know that the key can exist.
+                // Without the disk, RocksDB returns an empty value for a key that may exist. It reports a missing key only if it is certain.
                 throw new ColdReadException();
             }
 
