@@ -48,6 +48,38 @@ public abstract partial class ReplicaTests
             }, iter: Iterations, threads: 2);
     }
 
+    [Theory]
+    [InlineData("nothing")]
+    [InlineData("a write")]
+    [InlineData("damage")]
+    public void Saved_sizes_replace_the_scan_only_for_the_state_that_they_describe(string meanwhile)
+    {
+        using var place = new StorePlace(onDisk);
+        using var replica = new Replica(place.Open());
+        var directory = Directory.CreateTempSubdirectory("granary-sizes-");
+        var history = new History(replica);
+        replica.Sizes.Scan(Cancellation);
+        Enumerable.Range(0, 50).ToList().ForEach(number => history.Write(Put($"k{number % 20}", new string('v', number))));
+        SavedSizes.Save(replica, directory.FullName, minBytes: 0);
+        if (meanwhile == "a write")
+        {
+            history.Write(Put("other", ""));
+        }
+        else if (meanwhile == "damage")
+        {
+            File.AppendAllText(directory.GetFiles().Single().FullName, "?");
+        }
+
+        replica.Sizes.Reset();
+        SavedSizes.Take(replica, directory.FullName);
+
+        directory.Delete(recursive: false);
+        history.Write(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k3") });
+        history.Compact(10);
+        Assert.Equal(meanwhile == "nothing" ? SizeOf(history.Model) : null, replica.Sizes.RetainedBytes);
+        Assert.Equal(19, replica.Sizes.Live(ByteString.CopyFromUtf8("k")).Versions.Count);
+    }
+
     [Fact]
     public void The_size_of_replaced_content_is_unknown_until_it_is_scanned()
     {

@@ -15,10 +15,15 @@ internal sealed partial class UsageScans(Replica replica, TimeProvider time, ILo
 
     private async Task SampleSizes(CancellationToken stoppingToken)
     {
-        while (true)
+        for (var isFirst = true; ; isFirst = false)
         {
+            // The first content may have its sizes from the last stop.
             var replaced = replica.Content.Replaced;
-            await Scan(ScanThreads.Bulk, replica.Sizes.Scan, "size estimates", stoppingToken);
+            if (!isFirst || replica.Sizes.RetainedBytes is null)
+            {
+                await Scan(ScanThreads.Bulk, replica.Sizes.Scan, "size estimates", stoppingToken);
+            }
+
             var outdated = replica.Sizes.IsSampled ? Task.WhenAny(replaced, replica.Sizes.ExactScanRequested) : replaced;
             await outdated.WaitAsync(stoppingToken);
         }

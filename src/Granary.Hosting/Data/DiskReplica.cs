@@ -81,6 +81,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
             {
                 HasSpaceForHistory = () => Capacity() != DiskCapacity.Compactions,
             };
+            SavedSizes.Take(Replica, directory.Store);
             Replica.Pin.HasSpace = space.HasSpaceForPinnedHistory;
             lagging.OnDrained = Replica.Refresh;
         }
@@ -118,6 +119,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         if (Replica is not null)
         {
             space.Remove(Replica.Store);
+            SavedSizes.Save(Replica, directory.Store);
             Replica.Dispose();
         }
 

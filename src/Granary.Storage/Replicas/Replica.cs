@@ -275,9 +275,9 @@ public sealed class Replica : IDisposable
         RecentRecords?.Reset(state);
         lock (_publishing)
         {
+            Sizes.Reset();
             _content = new StoreContent(state.CompactedRevision) { HasPredecessor = true };
             Quotas.Reset(state.Limits);
-            Sizes.Reset();
             _views.ReplaceContent(state);
             _waiters.OnPublished();
         }

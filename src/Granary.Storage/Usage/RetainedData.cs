@@ -1,5 +1,6 @@
 using System.Numerics;
 using System.Runtime.InteropServices;
+using Granary.Storage.Binary;
 
 namespace Granary.Storage.Usage;
 
@@ -36,6 +37,30 @@ internal sealed class RetainedData
     {
         get => Volatile.Read(ref field);
         set => Volatile.Write(ref field, value);
+    }
+
+    public static RetainedData Read(ref ByteReader source)
+    {
+        var retained = new RetainedData { _compactedRevision = source.Int64BigEndian(), Bytes = source.Int64BigEndian() };
+        for (var count = source.Varint(); count > 0; count--)
+        {
+            retained._history[source.Int64BigEndian()] = source.Int64BigEndian();
+        }
+
+        retained.IsComplete = true;
+        return retained;
+    }
+
+    public void Write(ByteWriter target)
+    {
+        target.Int64BigEndian(_compactedRevision);
+        target.Int64BigEndian(Bytes);
+        target.Varint(_history.Count);
+        foreach (var (bucket, bytes) in _history)
+        {
+            target.Int64BigEndian(bucket);
+            target.Int64BigEndian(bytes);
+        }
     }
 
     public void Add(in VersionChange change)

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Google.Protobuf;
+using Granary.Storage.Binary;
 
 namespace Granary.Storage.Usage;
 
@@ -30,6 +31,41 @@ internal sealed class SizeSample(int capacity)
 
     /// <summary>The estimated bytes of all versions.</summary>
     public double Bytes => _entries.Values.Sum(static entry => entry.Count * entry.Bytes);
+
+    public static SizeSample Read(ref ByteReader source, int capacity)
+    {
+        var sample = new SizeSample(capacity)
+        {
+            _threshold = source.Varint(),
+            _omitted = source.Int64BigEndian(),
+            _dropped = source.Int64BigEndian(),
+        };
+        for (var count = source.Varint(); count > 0; count--)
+        {
+            var hash = (ulong)source.Int64BigEndian();
+            var key = ByteString.CopyFrom(source.LengthAndBytes());
+            sample._entries[hash] = new Entry(key, (int)source.Varint(), source.Int64BigEndian(), source.Varint());
+        }
+
+        return sample;
+    }
+
+    // Each threshold is a whole number.
+    public void Write(ByteWriter target)
+    {
+        target.Varint((long)_threshold);
+        target.Int64BigEndian(_omitted);
+        target.Int64BigEndian(_dropped);
+        target.Varint(_entries.Count);
+        foreach (var (hash, entry) in _entries)
+        {
+            target.Int64BigEndian((long)hash);
+            target.LengthAndBytes(entry.Key.Span);
+            target.Varint(entry.Bytes);
+            target.Int64BigEndian(entry.Revision);
+            target.Varint((long)entry.Threshold);
+        }
+    }
 
     /// <summary>Whether a version can be in the sample.</summary>
     public bool MayContain(ulong hash, int bytes) => Priority(hash, bytes) > _threshold;

@@ -1,5 +1,5 @@
+using System.IO.Hashing;
 using Google.Protobuf;
-using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
 using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
@@ -9,7 +9,7 @@ namespace Granary.Storage.Replicas.Views;
 
 /// <summary>
 /// The size of a replica's data, and samples of its current and superseded versions, from which the size of any prefix can be estimated.
-/// They are in memory only.
+/// They are in memory, and <see cref="SavedSizes"/> keeps them over a stop.
 /// </summary>
 /// <remarks>
 /// <see cref="Scan"/> reads one snapshot into the samples, while the applying thread already adds the changes after that snapshot. A key that has changed
@@ -34,6 +34,7 @@ public sealed class StoreSizes
     private HashSet<ulong>? _changedKeys;
     private volatile bool _isComplete;
     private BlobSampling _blobs;
+    private long _seed = Random.Shared.NextInt64();
 
     /// <param name="replica">The replica that owns this instance.</param>
     /// <param name="viewAndThen">Returns the published view, and runs an action before the next one is published.</param>
@@ -148,6 +149,37 @@ public sealed class StoreSizes
         }
     }
 
+    /// <summary>Returns false if a scan would know more. No change may be published meanwhile.</summary>
+    internal bool TryWrite(ByteWriter target)
+    {
+        lock (_gate)
+        {
+            if (!_isComplete || !_blobs.IsExact || _retained is not { IsComplete: true } retained)
+            {
+                return false;
+            }
+
+            target.Int64BigEndian(_seed);
+            retained.Write(target);
+            _live.Write(target);
+            _history.Write(target);
+            return true;
+        }
+    }
+
+    /// <summary>Takes what <see cref="TryWrite"/> has written for the same state, instead of a scan.</summary>
+    internal void Read(ref ByteReader source)
+    {
+        lock (_gate)
+        {
+            _seed = source.Int64BigEndian();
+            _retained = RetainedData.Read(ref source);
+            _live = SizeSample.Read(ref source, LiveCapacity);
+            _history = SizeSample.Read(ref source, HistoryCapacity);
+            _isComplete = true;
+        }
+    }
+
     /// <summary>Forgets the size of the data, because the content is replaced. The next <see cref="Scan"/> counts it again.</summary>
     internal void Reset() => _retained = null;
 
@@ -181,13 +213,15 @@ public sealed class StoreSizes
         }
     }
 
+    private ulong HashOf(ReadOnlySpan<byte> key, long salt = 0) => XxHash3.HashToUInt64(key, _seed + salt);
+
     private void Add(in VersionChange change)
     {
         var key = change.Key.Span;
-        var hash = KeyComparer.LongHashOf(key);
+        var hash = HashOf(key);
         if (change.BytesBefore > 0)
         {
-            _history.Offer(KeyComparer.LongHashOf(key, change.ModRevisionBefore), key, change.BytesBefore, change.Revision);
+            _history.Offer(HashOf(key, change.ModRevisionBefore), key, change.BytesBefore, change.Revision);
             if (_live.MayContain(hash, change.BytesBefore))
             {
                 _changedKeys?.Add(hash);
@@ -211,7 +245,7 @@ public sealed class StoreSizes
         while (cursor.MoveOn(cancellationToken))
         {
             cancellationToken.ThrowIfCancellationRequested();
-            var hash = KeyComparer.LongHashOf(cursor.Key);
+            var hash = HashOf(cursor.Key);
             var stored = cursor.Value.IsEmpty ? _blobs.Read(snapshot, Family.Latest, cursor.Key, buffer) : cursor.Value;
             var valueBytes = stored.IsEmpty ? BlobSampling.MinValueBytes : KeyValueCodec.ValueLength(LatestEntry.KeyValueOf(stored));
             var bytes = _blobs.Counted(cursor.Key, cursor.Key.Length + valueBytes);
@@ -273,7 +307,7 @@ public sealed class StoreSizes
 
     private void AddSuperseded(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, long supersededAt, RetainedData retained, bool isBlob)
     {
-        var hash = KeyComparer.LongHashOf(key, KeyValueCodec.ReadModRevision(stored));
+        var hash = HashOf(key, KeyValueCodec.ReadModRevision(stored));
         var bytes = key.Length + KeyValueCodec.ValueLength(stored);
         bytes = isBlob ? _blobs.Weighted(bytes) : bytes;
         lock (_gate)
