@@ -77,6 +77,7 @@ public static class GranaryGrainsExtensions
         services.AddHostedService<LeaseStart>();
         services.AddSingleton<ForwardedWrites>();
         services.AddSingleton<RangeWriters>();
+        services.AddSingleton<LeaseQueries>();
         services.AddSingleton<KeyReads>();
         services.AddSingleton<ReplicaMaintenance>();
         services.AddSingleton<OtherReplicas>().AddSingleton<ReplicaSilos>();

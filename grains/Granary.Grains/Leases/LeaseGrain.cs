@@ -6,7 +6,6 @@ using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Replication.Commits;
-using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.Logging;
 using Orleans.Concurrency;
@@ -24,7 +23,7 @@ internal sealed class LeaseGrain(
     ICommitLog log,
     StoreGrainFactory grains,
     RangeWriters writers,
-    ILeadership leadership,
+    LeaseQueries queries,
     KeyRangeOptions options,
     LeaseClock clock,
     LeaseMetrics metrics,
@@ -38,13 +37,15 @@ internal sealed class LeaseGrain(
     private Task _checkpointing = Task.CompletedTask;
     private Task _expiry = Task.CompletedTask;
     private long _term;
+    private int _slot;
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
-        (_term, var slot) = LeaseGrainKey.Parse(StoreGrainKey.WithoutStore(this.GetGrainId()));
+        (_term, _slot) = LeaseGrainKey.Parse(StoreGrainKey.WithoutStore(this.GetGrainId()));
         _writes = new LeaseWrites(replica, grains, writers, _term, _timers);
-        _tracker = new LeaseTracker(slot, options.LeaseCheckpoints, replica, _writes, _timers, clock.Time, metrics);
+        _tracker = new LeaseTracker(_slot, options.LeaseCheckpoints, replica, _writes, _timers, clock.Time, metrics);
         _tracker.TrackAll();
+        queries.Add(_term, _slot, _timers);
         _expiry = new LeaseExpiry(_timers, _tracker, _writes, log, clock.Time, metrics, logger).Run(IsCurrentTerm, DeactivateOnIdle, _deactivating.Token);
         _checkpoints = new LeaseCheckpoints(_term, _timers, _tracker.Granting, log);
         if (options.LeaseCheckpoints)
@@ -57,6 +58,7 @@ internal sealed class LeaseGrain(
 
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
     {
+        queries.Remove(_term, _slot, _timers);
         await _deactivating.CancelAsync();
         await Task.WhenAll(_expiry, _checkpointing);
         metrics.Live.Add(-_timers.Count);
@@ -88,7 +90,7 @@ internal sealed class LeaseGrain(
 
     public async ValueTask<LeaseRenewals> KeepAlive(long[] ids, Caller caller, CancellationToken cancellationToken)
     {
-        await ConfirmTerm(cancellationToken);
+        await queries.Confirm(_term, cancellationToken);
         var revision = replica.State.Revision;
         CheckAttached(caller, ids, static (access, view, id) => access.WriteAttached(view, id));
         var ttls = new long[ids.Length];
@@ -131,42 +133,17 @@ internal sealed class LeaseGrain(
         return new LeaseRenewals(revision, ttls);
     }
 
-    public async ValueTask<LeaseTimeToLiveResponse> TimeToLive(LeaseTimeToLiveRequest request, Caller caller, CancellationToken cancellationToken)
-    {
-        await ConfirmTerm(cancellationToken);
-        using var view = replica.View();
-        EtcdException.ThrowIf(AccessRules.CheckUser(view.Auth, caller) ?? (request.Keys ? Access.Of(view.Auth, caller).ReadAttached(view, request.ID) : null));
-        var response = new LeaseTimeToLiveResponse { Header = new ResponseHeader { Revision = view.Revision }, ID = request.ID, TTL = -1 };
-        var granted = view.GrantedTtlSeconds(request.ID);
-        if (granted == 0)
-        {
-            return response;
-        }
-
-        // A lease that was just granted has no timer yet, and has its full TTL.
-        var remaining = _timers.Find(request.ID) is { } lease ? _timers.Remaining(lease) : TimeSpan.FromSeconds(granted);
-        response.TTL = Math.Max(0, (long)remaining.TotalSeconds);
-        response.GrantedTTL = granted;
-        return response;
-    }
+    public ValueTask<LeaseTimeToLiveResponse> TimeToLive(LeaseTimeToLiveRequest request, Caller caller, CancellationToken cancellationToken) =>
+        queries.TimeToLive(_term, _timers, request, caller, cancellationToken);
 
     public async ValueTask<IReadOnlyList<LeaseRemaining>> Leases(Caller caller, CancellationToken cancellationToken)
     {
-        await ConfirmTerm(cancellationToken);
+        await queries.Confirm(_term, cancellationToken);
         CheckAttached(caller, _timers.All.Select(static lease => lease.Id), static (access, view, id) => access.ReadAttached(view, id));
         return _timers.All.Select(lease => new LeaseRemaining(lease.Id, _timers.Remaining(lease))).ToArray();
     }
 
-    private bool IsCurrentTerm() => leadership.Leader is { IsLocal: true } leader && leader.Term == _term;
-
-    /// <summary>
-    /// Confirms leadership in this grain's term. Another leader, or a later term's grain on this silo, may have newer lease state.
-    /// </summary>
-    private async ValueTask ConfirmTerm(CancellationToken cancellationToken)
-    {
-        await log.ConfirmLeadership(cancellationToken);
-        EtcdException.ThrowIf(IsCurrentTerm() ? null : EtcdError.LeaderChanged);
-    }
+    private bool IsCurrentTerm() => queries.IsCurrent(_term);
 
     /// <summary>Rejects a caller that is not a user, or lacks permission for the keys attached to one of the leases.</summary>
     private void CheckAttached(Caller caller, IEnumerable<long> ids, Func<Access, IKeyspaceView, long, EtcdError?> check)

@@ -5,7 +5,10 @@ namespace Granary.Grains.Leases;
 /// reaches the top. Time is monotonic, and does not advance while the clock goes unchecked: a paused process or machine could not accept
 /// renewals, so its leases are not charged for that time.
 /// </summary>
-/// <remarks>The owner must call <see cref="CheckClock"/> twice within each <see cref="PauseThreshold"/>.</remarks>
+/// <remarks>
+/// The owner must call <see cref="CheckClock"/> twice within each <see cref="PauseThreshold"/>. Other threads may
+/// call only <see cref="RemainingOf"/>.
+/// </remarks>
 internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool detectsPauses = true)
 {
     /// <summary>A longer gap between two clock checks counts as a pause, in which leases do not age.</summary>
@@ -14,6 +17,8 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool 
     // This many removed leases may stay in the heap, regardless of the number of live ones.
     private const int MaxGone = 1000;
 
+    // Held while the owner changes the dictionary or the clock, and while another thread reads them.
+    private readonly Lock _gate = new();
     private readonly Dictionary<long, Lease> _leases = [];
 
     // Ordered by each lease's deadline when it was enqueued, which is never later than its current deadline.
@@ -37,9 +42,12 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool 
     /// <summary>Counts the time since the last clock check as a pause, because no client can renew a lease at the moment.</summary>
     public void RecordPause()
     {
-        var now = time.GetTimestamp();
-        _paused += now - _lastChecked;
-        _lastChecked = now;
+        lock (_gate)
+        {
+            var now = time.GetTimestamp();
+            _paused += now - _lastChecked;
+            _lastChecked = now;
+        }
     }
 
     /// <summary>Gives all unexpired leases the time that a new term would give them.</summary>
@@ -61,7 +69,11 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool 
         // A client needs time to find the new leader.
         var seconds = checkpointSeconds == 0 ? ttlSeconds : Math.Max(checkpointSeconds, ILeaseGrain.MinTtlSeconds);
         var lease = new Lease(id, ttlSeconds) { RestartSeconds = seconds, Deadline = DeadlineOf(seconds, Now()) };
-        _leases[id] = lease;
+        lock (_gate)
+        {
+            _leases[id] = lease;
+        }
+
         _queue.Enqueue(lease, lease.Deadline);
         metrics.Live.Add(1);
         return lease;
@@ -72,7 +84,11 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool 
     {
         if (lease is { IsGone: false })
         {
-            _leases.Remove(lease.Id);
+            lock (_gate)
+            {
+                _leases.Remove(lease.Id);
+            }
+
             lease.IsGone = true;
             metrics.Live.Add(-1);
             if (_queue.Count > 2 * (_leases.Count + MaxGone))
@@ -89,6 +105,16 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool 
     public bool TryRenew(Lease lease) => TryRestart(lease, lease.TtlSeconds);
 
     public TimeSpan Remaining(Lease lease) => time.GetElapsedTime(Now(), lease.Deadline);
+
+    /// <summary>Returns null for a lease without a timer. It does not count as a check of the clock.</summary>
+    public TimeSpan? RemainingOf(long id)
+    {
+        lock (_gate)
+        {
+            var now = time.GetTimestamp();
+            return _leases.TryGetValue(id, out var lease) ? time.GetElapsedTime(now - PausedUntil(now), lease.Deadline) : null;
+        }
+    }
 
     /// <summary>Takes an expired lease. Each is returned once, unless it is requeued.</summary>
     public Lease? TakeExpired()
@@ -145,13 +171,14 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool 
     /// <summary>The lease clock, which excludes all pauses.</summary>
     private long Now()
     {
-        var now = time.GetTimestamp();
-        if (detectsPauses && time.GetElapsedTime(_lastChecked, now) > PauseThreshold)
+        lock (_gate)
         {
-            _paused += now - _lastChecked;
+            var now = time.GetTimestamp();
+            (_paused, _lastChecked) = (PausedUntil(now), now);
+            return now - _paused;
         }
-
-        _lastChecked = now;
-        return now - _paused;
     }
+
+    private long PausedUntil(long now) =>
+        detectsPauses && time.GetElapsedTime(_lastChecked, now) > PauseThreshold ? _paused + now - _lastChecked : _paused;
 }

@@ -9,6 +9,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
+using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Grpc.Core;
 
@@ -18,6 +19,7 @@ namespace Granary.Api.Services;
 internal sealed class LeaseService(
     Callers callers,
     GrainRouter router,
+    LeaseQueries queries,
     Keyspace keyspace,
     Replica replica,
     ReadBarrier barrier,
@@ -66,7 +68,7 @@ internal sealed class LeaseService(
         var reservation = request.Keys ? call.Reserve(budget) : null;
         var caller = callers.Of(call);
         var deadline = call.Deadline;
-        var response = await calls.Call(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, deadline.Token), deadline);
+        var response = await calls.Call(TimeToLive, deadline);
         if (reservation is not null && response.TTL >= 0)
         {
             // The leader has just confirmed its revision, which saves a second round trip. But permissions change without a revision.
@@ -81,6 +83,11 @@ internal sealed class LeaseService(
 
         member.Complete(response.Header);
         return response;
+
+        ValueTask<LeaseTimeToLiveResponse> TimeToLive(Leader leader) =>
+            leader.IsLocal && queries.TryTimeToLive(leader.Term, request, caller, deadline.Token) is { } local
+                ? new(local)
+                : router.Lease(leader, request.ID).TimeToLive(request, caller, deadline.Token);
     }
 
     public async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, CallContext call)
