@@ -130,7 +130,7 @@ internal sealed class StateCopyBack(
     {
         var stored = await storages.Own.Read(state.Stored.Key, cancellationToken);
         var name = stored is null ? null : StateContents.TypeNameIn(stored.Value.Span);
-        return Resolve(Header.Of(start: 0, id: null, name).TypeName);
+        return Resolve(Header.Of(name).TypeName);
     }
 
     // The name comes from the store, so Orleans' list of allowed types applies.

@@ -71,8 +71,18 @@ internal sealed class GrainModels(
     }
 
     /// <summary>Returns null if the grain's class does not declare what is stored under those names.</summary>
-    public DeclaredState? StateOf(GrainId grain, string storage, string name) =>
-        Array.Find(StatesOf(grain), state => state.Name == name && StoredNameOf(state.Storage) == storage);
+    public DeclaredState? StateOf(GrainId grain, string storage, string name)
+    {
+        foreach (var state in StatesOf(grain))
+        {
+            if (state.Name == name && StoredNameOf(state.Storage) == storage)
+            {
+                return state;
+            }
+        }
+
+        return null;
+    }
 
     public bool IsInGranary(string storage) => StorageKindOf(storage) >= StorageKind.Wrapped;
 

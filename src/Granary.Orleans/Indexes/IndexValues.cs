@@ -44,8 +44,14 @@ internal static class IndexValues
     /// <summary>Returns the values of a selector's result, without null or a tuple that starts with it.</summary>
     public static IEnumerable<object> Flatten(object? selected)
     {
-        var values = selected is IEnumerable many and not (string or byte[]) ? many.Cast<object?>() : [selected];
-        return values.Where(static value => Unwrap(value is ITuple { Length: > 0 } tuple ? tuple[0] : value) is not null)!;
+        if (selected is IEnumerable many and not (string or byte[]))
+        {
+            return many.Cast<object>().Where(IsIndexed);
+        }
+
+        return IsIndexed(selected) ? [selected!] : [];
+
+        static bool IsIndexed(object? value) => Unwrap(value is ITuple { Length: > 0 } tuple ? tuple[0] : value) is not null;
     }
 
     /// <summary>Whether a selector's result of this type may be a value, or a collection of values.</summary>
@@ -152,10 +158,11 @@ internal static class IndexValues
         RequireLength(Encoding.UTF8.GetByteCount(text), "string may have 1024 bytes as UTF-8");
 
         // An unpaired surrogate becomes the replacement character, as in the stored state.
-        var encoded = new StringBuilder().Append(kind);
+        var encoded = new StringBuilder(text.Length + 1).Append(kind);
+        Span<char> units = stackalloc char[2];
         foreach (var rune in text.EnumerateRunes())
         {
-            encoded.Append(rune.Value > Escape ? rune.ToString() : $"{Escape}{rune.Value:x2}");
+            encoded.Append(rune.Value > Escape ? units[..rune.EncodeToUtf16(units)] : $"{Escape}{rune.Value:x2}");
         }
 
         return encoded.ToString();
@@ -186,17 +193,25 @@ internal static class IndexValues
             return text == "-Infinity" ? "na" : text == "Infinity" ? "ne" : "nf";
         }
 
-        var parts = text.TrimStart('-').Split('E');
-        var digits = parts[0].Replace(".", "", StringComparison.Ordinal);
+        var mantissa = text.AsSpan().TrimStart('-');
+        var exponent = 0;
+        if (mantissa.IndexOf('E') is >= 0 and var power)
+        {
+            exponent = int.Parse(mantissa[(power + 1)..], CultureInfo.InvariantCulture);
+            mantissa = mantissa[..power];
+        }
+
+        var point = mantissa.IndexOf('.');
+        var digits = point < 0 ? mantissa : string.Concat(mantissa[..point], mantissa[(point + 1)..]);
         var significant = digits.TrimStart('0');
-        if (significant.Length == 0)
+        if (significant.IsEmpty)
         {
             return "nc";
         }
 
-        var exponent = parts[0].Split('.')[0].Length - (digits.Length - significant.Length);
-        exponent += parts is [_, var power] ? int.Parse(power, CultureInfo.InvariantCulture) : 0;
-        var magnitude = string.Create(CultureInfo.InvariantCulture, $"{exponent + ExponentOffset:000}{significant.TrimEnd('0')}");
+        // With the offset, each exponent has three digits.
+        exponent += (point < 0 ? mantissa.Length : point) - (digits.Length - significant.Length);
+        var magnitude = string.Create(CultureInfo.InvariantCulture, $"{exponent + ExponentOffset}{significant.TrimEnd('0')}");
         return text[0] == '-' ? $"nb{string.Concat(magnitude.Select(static digit => (char)('9' - digit + '0')))}~" : $"nd{magnitude}";
     }
 }

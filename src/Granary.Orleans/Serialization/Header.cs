@@ -33,15 +33,13 @@ internal readonly partial record struct Header(int Start, string? Id, string? Ty
 
     public static string Annotation(string name, string value) => $", {name}={value}";
 
-    public static Header Of(int start, string? id, string? annotatedName)
+    /// <summary>Returns the header that has only the value of <c>$type</c>.</summary>
+    public static Header Of(string? annotatedName)
     {
-        var first = annotatedName?.Contains('=', StringComparison.Ordinal) == true ? FirstAnnotation().Match(annotatedName) : Match.Empty;
-        if (!first.Success)
-        {
-            return new Header(start, id, annotatedName, Annotations: null);
-        }
-
-        return new Header(start, id, annotatedName![..first.Index], annotatedName[first.Index..]);
+        var first = annotatedName is null ? Match.Empty : FirstAnnotation().Match(annotatedName);
+        return first.Success
+            ? new Header(Start: 0, Id: null, annotatedName![..first.Index], annotatedName[first.Index..])
+            : new Header(Start: 0, Id: null, annotatedName, Annotations: null);
     }
 
     /// <summary>Whether a reader might take a member or a key at the start of an object for a marker.</summary>
@@ -56,8 +54,16 @@ internal readonly partial record struct Header(int Start, string? Id, string? Ty
 
     public string? Find(string annotation)
     {
-        var start = Annotations?.IndexOf($" {annotation}=", StringComparison.Ordinal) ?? -1;
-        return start < 0 ? null : Annotations![(start + annotation.Length + 2)..].Split(',')[0];
+        foreach (var part in Annotations.AsSpan().Split(", "))
+        {
+            var text = Annotations.AsSpan(part);
+            if (text.StartsWith(annotation, StringComparison.Ordinal) && text[annotation.Length..] is ['=', .. var value])
+            {
+                return value.ToString();
+            }
+        }
+
+        return null;
     }
 
     [GeneratedRegex($$"""^\s*\{\s*("\$id":\s*"1",\s*)?"\$type":\s*"[^"]*, {{Format}}=""")]

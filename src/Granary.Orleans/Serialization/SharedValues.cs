@@ -16,7 +16,14 @@ internal sealed class SharedValues(TypeNames names, SharedValues? visible, bool 
     // The indexes of 0.2.0-alpha.0.1561 expect this ID, or none, before the type of a state.
     private const string RootId = "1";
 
-    private readonly Dictionary<object, WrittenValue> _values = new(31, ReferenceEqualityComparer.Instance);
+    private const int MaxKeptValues = 1024;
+
+    [ThreadStatic]
+    private static Dictionary<object, WrittenValue>? _spareValues;
+
+    private readonly Dictionary<object, WrittenValue> _values =
+        Interlocked.Exchange(ref _spareValues, null) ?? new(ReferenceEqualityComparer.Instance);
+
     private HashSet<WrittenValue>? _marked;
     private Dictionary<object, WrittenValue>? _firstCopies;
     private List<(WrittenValue View, object Inner)>? _views;
@@ -112,7 +119,7 @@ internal sealed class SharedValues(TypeNames names, SharedValues? visible, bool 
 
     public byte[] Complete(ReadOnlySpan<byte> text)
     {
-        foreach (var (view, inner) in _views ?? [])
+        foreach (var (view, inner) in CollectionsMarshal.AsSpan(_views))
         {
             if (IsWritten(inner, out var written))
             {
@@ -145,6 +152,13 @@ internal sealed class SharedValues(TypeNames names, SharedValues? visible, bool 
 
         text[read..].CopyTo(result.AsSpan(filled));
         return result;
+    }
+
+    /// <summary>Leaves its table to the thread's next write. Nothing may use this object afterwards.</summary>
+    public void Release()
+    {
+        _values.Clear();
+        _spareValues = _values.Capacity <= MaxKeptValues ? _values : null;
     }
 
     private void AddMarkers(WrittenValue written, ReadOnlySpan<byte> text, List<(int Offset, string Text)> insertions)

@@ -248,8 +248,8 @@ internal sealed partial class StateReader
         }
 
         var id = TryEnter(ref json, "\"$id\""u8) ? json.GetString() : null;
-        var name = TryEnter(ref json, "\"$type\""u8) ? json.GetString() : null;
-        var header = Header.Of(start, id, name);
+        var named = TryEnter(ref json, "\"$type\""u8) ? State.Names.Read(ref json) : default;
+        var header = named with { Start = start, Id = id };
         if (start == _text.Span.IndexOf((byte)'{') && header.Find(Header.Format) is { } format)
         {
             HasProperties = false;

@@ -82,7 +82,7 @@ internal sealed record StateUpgrade(Type Type, int Version, Action<JsonObject> A
         {
             if (json.ValueTextEquals(TypeMarker) && json.Read())
             {
-                return Header.Of(start: 0, id: null, json.GetString());
+                return Header.Of(json.GetString());
             }
 
             if (!json.ValueTextEquals("$id"u8) || !json.Read())
@@ -102,7 +102,7 @@ internal sealed record StateUpgrade(Type Type, int Version, Action<JsonObject> A
             return json.Count == 1 && json[ValueMarker] is { } value ? value : json;
         }
 
-        var header = Header.Of(start: 0, id: null, (string?)name);
+        var header = Header.Of((string?)name);
         var stored = state.Names.Find(header.TypeName!, state.Type);
         if (stored is not null && !stored.IsAssignableTo(state.Type) && TypeOrigin.IsFramework(stored.GetElementType() ?? stored))
         {

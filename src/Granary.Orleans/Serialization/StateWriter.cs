@@ -87,6 +87,7 @@ internal sealed class StateWriter
 
         if (!shared.HasReferenceIntoHidden)
         {
+            shared.Release();
             return written;
         }
 

@@ -1,4 +1,6 @@
 using System.Collections.Concurrent;
+using System.IO.Hashing;
+using System.Text.Json;
 using System.Text.RegularExpressions;
 using Granary.Orleans.Serialization.JsonNet;
 using Granary.Streams.Hosting;
@@ -13,6 +15,10 @@ internal sealed partial class TypeNames(JsonNetSettings settings, IServiceProvid
 {
     private readonly ConcurrentDictionary<Type, string> _names = new();
     private readonly ConcurrentDictionary<string, Type> _types = new();
+
+    // Each state starts with a name, and an application has few. One may take the place of another.
+    private readonly ReadName?[] _read = new ReadName?[64];
+
     private volatile Dictionary<Type, string> _stored = [];
     private volatile Dictionary<string, Type[]> _successors = [];
 
@@ -35,6 +41,19 @@ internal sealed partial class TypeNames(JsonNetSettings settings, IServiceProvid
         _stored = stored;
         _successors = former.GroupBy(static one => one.Name, static one => one.Type)
             .ToDictionary(static types => types.Key, static types => types.ToArray());
+    }
+
+    /// <summary>Reads the value of <c>$type</c>.</summary>
+    public Header Read(ref Utf8JsonReader json)
+    {
+        var text = json.ValueSpan;
+        ref var recent = ref _read[XxHash3.HashToUInt64(text) % (ulong)_read.Length];
+        if (recent is { } known && json.TokenType == JsonTokenType.String && text.SequenceEqual(known.Text))
+        {
+            return known.Header;
+        }
+
+        return json.GetString() is { } name ? (recent = new ReadName(text.ToArray(), Header.Of(name))).Header : default;
     }
 
     /// <summary>Returns the type that a name means in a member of a type, or null. It may not fit, or not be allowed.</summary>
@@ -93,4 +112,6 @@ internal sealed partial class TypeNames(JsonNetSettings settings, IServiceProvid
             return null;
         }
     }
+
+    private sealed record ReadName(byte[] Text, Header Header);
 }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text;
 using Granary.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
@@ -15,6 +16,7 @@ internal sealed class StoredStates(
 
     private readonly string _prefix = OrleansKeys.Storage(cluster.Value.ServiceId);
     private readonly ConcurrentDictionary<string, GranaryGrainStorage> _readers = new();
+    private Folder? _lastFolder;
 
     /// <inheritdoc cref="IMoveStatus.Obstacle"/>
     public ValueTask<string?> MoveObstacle(CancellationToken cancellationToken) =>
@@ -31,16 +33,40 @@ internal sealed class StoredStates(
     /// <summary>Returns null for a key under the service's storage prefix that is not that of a state.</summary>
     public StateAddress? Parse(Bytes key)
     {
-        var text = key.ToString().AsSpan(_prefix.Length);
-        Span<Range> parts = stackalloc Range[4];
-        if (!text.EndsWith(Suffix, StringComparison.Ordinal) || text[..^Suffix.Length].Split(parts, '/') < parts.Length)
+        if (!key.Span.EndsWith("/state"u8))
         {
             return null;
         }
 
-        text = text[..^Suffix.Length];
-        var grain = GrainId.Create(GrainType.Create($"{text[parts[2]]}"), IdSpan.Create($"{text[parts[3]]}"));
-        return new StateAddress(ReaderOf(Uri.UnescapeDataString(text[parts[0]])), Uri.UnescapeDataString(text[parts[1]]), grain);
+        // The states of a query or a pass are mostly in one folder.
+        var folder = _lastFolder is { } last && key.Span.StartsWith(last.Prefix) ? last : _lastFolder = ParseFolder(key.Span);
+        if (folder is null || key.Length < folder.Prefix.Length + Suffix.Length)
+        {
+            return null;
+        }
+
+        var grainKey = key.Span[folder.Prefix.Length..^Suffix.Length];
+        var grain = GrainId.Create(folder.Type, grainKey.IsEmpty ? IdSpan.Create("") : new IdSpan(grainKey.ToArray()));
+        return new StateAddress(folder.Storage, folder.StateName, grain);
+    }
+
+    private Folder? ParseFolder(ReadOnlySpan<byte> key)
+    {
+        var length = Encoding.UTF8.GetByteCount(_prefix);
+        var parts = new string[3];
+        for (var i = 0; i < parts.Length; i++)
+        {
+            if (key[length..].IndexOf((byte)'/') is not (>= 0 and var end))
+            {
+                return null;
+            }
+
+            parts[i] = Encoding.UTF8.GetString(key.Slice(length, end));
+            length += end + 1;
+        }
+
+        var storage = ReaderOf(Uri.UnescapeDataString(parts[0]));
+        return new Folder(key[..length].ToArray(), storage, Uri.UnescapeDataString(parts[1]), GrainType.Create(parts[2]));
     }
 
     // The registered provider may be wrapped by the application, or by a move.
@@ -48,6 +74,8 @@ internal sealed class StoredStates(
 
     private GranaryGrainStorage CreateReader(string name) =>
         ActivatorUtilities.CreateInstance<GranaryGrainStorage>(services, name, options.Get(name));
+
+    private sealed record Folder(byte[] Prefix, GranaryGrainStorage Storage, string StateName, GrainType Type);
 }
 
 internal sealed record StateAddress(GranaryGrainStorage Storage, string StateName, GrainId Grain)

@@ -62,7 +62,7 @@ internal sealed class ConvertedValue(StateType state, JsonProperty? member) : IS
 
     public Type BindToType(string? assemblyName, string typeName)
     {
-        var name = Header.Of(start: 0, id: null, assemblyName is null ? typeName : $"{typeName}, {assemblyName}").TypeName!;
+        var name = Header.Of(assemblyName is null ? typeName : $"{typeName}, {assemblyName}").TypeName!;
         var type = state.Names.Find(name) ?? throw new JsonSerializationException($"The type '{name}' does not exist.");
         return state.Allows(type, typeof(object)) || state.Declared.Any(one => state.Allows(type, one.Type))
             ? type
