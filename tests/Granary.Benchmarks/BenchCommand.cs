@@ -52,6 +52,7 @@ internal static class BenchCommand
         CompareCommand.CreateRequests(),
         CompareCommand.CreateInterfaces(),
         ProviderCommands.CreateOrleans(),
+        ProviderCommands.CreateOrders(),
         ProviderCommands.CreateMarten(),
         ProviderCommands.CreateQueues(),
         ProviderCommands.CreateMessages(),

@@ -333,12 +333,14 @@ internal static class CompareCommand
     public static Command CreateRequests()
     {
         var rounds = RoundsOption();
+        var only = new Option<string>("--only") { Description = "A regular expression for the names of the requests." };
         return MeasuringCommand.Create(
             "requests",
             "Compare each kind of request with etcd, with a thousand and a million keys, the worst ratio first.",
-            [rounds],
+            [rounds, only],
             (parsed, quick, report, token) =>
-                new RequestComparison(quick ? 100_000 : 1_000_000, parsed.GetValue(rounds) ?? 3, report).Run(token));
+                new RequestComparison(quick ? 100_000 : 1_000_000, parsed.GetValue(rounds) ?? 3, parsed.GetValue(only) ?? "", report)
+                    .Run(token));
     }
 
     public static Command CreateInterfaces()

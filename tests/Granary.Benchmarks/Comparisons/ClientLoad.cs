@@ -12,6 +12,9 @@ internal sealed class ClientLoad(CompareOptions options)
     private const int Txns = 500;
     private const int EventsPerTxn = 100;
 
+    // A call that waits for no I/O would otherwise keep its thread from the other callers, and from the end of the round.
+    private const int CallsPerTurn = 32;
+
     public static readonly byte[] Value = new byte[256];
 
     public static IEnumerable<string> AllKeys => Enumerable.Range(0, Keys).Select(Key);
@@ -25,10 +28,14 @@ internal sealed class ClientLoad(CompareOptions options)
             async () =>
             {
                 var random = new Random(caller);
-                while (!ending.IsCancellationRequested)
+                for (var calls = 1; !ending.IsCancellationRequested; calls++)
                 {
                     await call(Key((random.Next(Keys / callers) * callers) + caller));
                     Interlocked.Increment(ref done);
+                    if (callers > 1 && calls % CallsPerTurn == 0)
+                    {
+                        await Task.Yield();
+                    }
                 }
             },
             cancellationToken)).ToArray();

@@ -18,16 +18,18 @@ internal sealed class CustomerLoad(IServiceProvider silo, Type grainClass, Compa
 
     public IReadOnlyList<Workload> Workloads =>
     [
-        Calls($"find by e-mail, {Callers} callers", target: 2, Callers, Find),
-        Calls($"a page of {PageSize}, {Callers} callers", target: 2, Callers, ReadPage),
-        Calls($"a page of {PageSize}, one caller", target: 2, callers: 1, ReadPage),
+        Calls($"find by e-mail, {Callers} callers", target: 8, Callers, Find),
+        Calls("find by e-mail, one caller", target: 1, callers: 1, Find),
+        Calls($"a page of {PageSize}, {Callers} callers", target: 3, Callers, ReadPage),
+        Calls($"a page of {PageSize}, one caller", target: 1, callers: 1, ReadPage),
         Calls("count half of the states", target: 2, callers: 1, CountHalf),
         Calls("count all", target: 2, callers: 1, static async grain => Require(await grain.CountAll(), Customers)),
         Calls($"change both values, {Callers} callers", target: 3, Callers, Change),
-        Calls("change both values, one caller", target: 1.5, callers: 1, Change),
+        Calls("change both values, one caller", target: 1, callers: 1, Change),
         Messages("inbox: messages that change a state once", static grain => grain.Notify()),
         Messages("outbox: the same, each sent with a write", static grain => grain.Order(dueAt: null)),
         Messages("scheduled: the same, due after 100 ms", static grain => grain.Order(DateTimeOffset.UtcNow.AddMilliseconds(100))),
+        BesideMessages(Calls($"a page of {PageSize}, {Callers} callers", target: 3, Callers, ReadPage)),
     ];
 
     public static string EmailOf(long number) => $"user{number}@example.com";
@@ -65,6 +67,19 @@ internal sealed class CustomerLoad(IServiceProvider silo, Type grainClass, Compa
         return MessagesPerRound / (await Tally.Arrivals.Measure(MessagesPerRound, SendAll, token)).TotalSeconds;
 
         Task SendAll() => ForEach(MessagesPerRound, id => send(GrainOf(id)), token);
+    });
+
+    // It sends 200 a second. It comes last, because its messages would count for a later round.
+    private Workload BesideMessages(Workload workload) => new($"{workload.Name}, beside messages", workload.Target, async token =>
+    {
+        var measuring = workload.Measure(token);
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+        while (!measuring.IsCompleted && await timer.WaitForNextTickAsync(token))
+        {
+            await ForEach(10, _ => GrainOf(Random.Shared.Next(1, Customers)).Notify(), token);
+        }
+
+        return await measuring;
     });
 
     private ICustomerGrain GrainOf(int id) => _grains.GetGrain<ICustomerGrain>(id, grainClass.FullName);

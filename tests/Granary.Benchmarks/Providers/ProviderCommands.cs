@@ -18,6 +18,17 @@ internal static class ProviderCommands
             (parsed, quick, report, token) => new OrleansComparison(ShortRounds(quick, parsed.GetValue(rounds)), report).Run(token));
     }
 
+    public static Command CreateOrders()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "orders",
+            "Compare grains that save and read nested orders of 300 bytes to 100 KB with Redis, for a thousand and a million orders.",
+            [rounds],
+            (parsed, quick, report, token) =>
+                new OrderComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 100_000 : 1_000_000, report).Run(token));
+    }
+
     public static Command CreateIndexes()
     {
         var rounds = RoundsOption();

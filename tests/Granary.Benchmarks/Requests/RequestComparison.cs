@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.RegularExpressions;
 using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Reports;
 using Granary.TestSupport;
@@ -6,7 +7,7 @@ using Granary.TestSupport;
 namespace Granary.Benchmarks.Requests;
 
 /// <summary>Times each of the <see cref="TimedRequests"/> for one client, beside etcd, with few keys and with many.</summary>
-internal sealed class RequestComparison(int manyKeys, int rounds, Report report)
+internal sealed class RequestComparison(int manyKeys, int rounds, string only, Report report)
 {
     private const int FewKeys = 1000;
 
@@ -29,13 +30,19 @@ internal sealed class RequestComparison(int manyKeys, int rounds, Report report)
     private static async Task<double> RateOf(TimedRequest request, RequestTarget target)
     {
         var clock = Stopwatch.StartNew();
-        var count = 0;
-        for (; count == 0 || clock.Elapsed < RoundTime; count++)
-        {
-            await request.Send(target);
-        }
+        var counts = await Task.WhenAll(Enumerable.Range(0, request.Callers).Select(_ => Repeat()));
+        return counts.Sum() / clock.Elapsed.TotalSeconds;
 
-        return count / clock.Elapsed.TotalSeconds;
+        async Task<int> Repeat()
+        {
+            var count = 0;
+            for (; count == 0 || clock.Elapsed < RoundTime; count++)
+            {
+                await request.Send(target);
+            }
+
+            return count;
+        }
     }
 
     private static async Task<RequestTarget> Fill(RaftGroup group, int keys, CancellationToken cancellationToken)
@@ -64,7 +71,7 @@ internal sealed class RequestComparison(int manyKeys, int rounds, Report report)
         await using var etcd = await fillingEtcd;
         await using var granary = await fillingGranary;
         List<Rates> rates = [];
-        foreach (var request in TimedRequests.All)
+        foreach (var request in TimedRequests.All.Where(request => Regex.IsMatch(request.Name, only)))
         {
             // The servers take turns, and the first round warms up.
             List<(double Etcd, double Granary)> results = [];

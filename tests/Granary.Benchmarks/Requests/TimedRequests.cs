@@ -60,6 +60,7 @@ internal static class TimedRequests
             await at.Client.RevokeLeaseAsync(await at.Client.GrantExpiringLeaseAsync(TimeSpan.FromMinutes(1)))),
         new("lease, keep alive", static at => at.Client.RenewLeaseAsync(at.Lease)),
         new("lease, time to live", static at => at.Client.GetLeaseAsync(at.Lease)),
+        new("lease, time to live, 50 callers", static at => at.Client.GetLeaseAsync(at.Lease)) { Callers = 50 },
         new("lease, time to live with keys", static at => at.Client.GetLeaseAsync(at.Lease, withKeys: true)),
         new("leases", static at => at.Client.ListLeasesAsync()),
         new("lock and unlock", static at => PassLock(at.Client)),
@@ -107,4 +108,6 @@ internal sealed record TimedRequest(string Name, Func<RequestTarget, Task> Send)
 {
     /// <summary>Whether its result depends on each key, so that its cost must grow with their number.</summary>
     public bool NeedsAllKeys { get; init; }
+
+    public int Callers { get; init; } = 1;
 }
