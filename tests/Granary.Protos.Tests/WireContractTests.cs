@@ -9,8 +9,12 @@ public sealed class WireContractTests
     private static readonly SortedSet<string> Theirs = WireContract.Of(typeof(Etcdserverpb.RangeRequest).Assembly);
 
     [Fact]
-    public void Outside_its_own_package_Granary_adds_only_a_hint_that_etcd_may_ignore() => Assert.Equal(
-        ["field etcdserverpb.RangeRequest.omit_count = 1000: plain Bool"],
+    public void Outside_its_own_package_Granary_adds_only_fields_that_etcd_may_ignore() => Assert.Equal(
+        [
+            "field etcdserverpb.RangeRequest.omit_count = 1000: plain Bool",
+            "field etcdserverpb.TxnRequest.writes = 1000: plain Bytes",
+            "field etcdserverpb.TxnResponse.outcomes = 1000: plain Bytes",
+        ],
         Ours.Except(Theirs).Where(static line => !line.Contains(" granarypb.", StringComparison.Ordinal)));
 
     [Fact]

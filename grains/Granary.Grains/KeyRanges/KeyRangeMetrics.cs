@@ -60,6 +60,9 @@ public sealed class KeyRangeMetrics
 
     internal UpDownCounter<int> ActiveCalls { get; }
 
+    /// <summary>Records reads of single keys that were too short to time.</summary>
+    public void CountKeyReads(int count) => _ranges.Add(count);
+
     /// <summary>Records a completed range request that started at the given stopwatch timestamp.</summary>
     internal void CountRange(long start)
     {

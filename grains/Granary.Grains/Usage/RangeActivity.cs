@@ -65,8 +65,11 @@ internal sealed class RangeActivity
     {
         if (samples.TryPick(out var slot) && RequestKeys.Of(request) is { Count: > 0 } all)
         {
-            var first = all.Select(static range => range.Keys.Start).Min(KeyComparer.Instance)!;
-            var end = all.Exists(static range => range.Keys.IsOpenEnded) ? null : all.Select(static range => range.Keys.ExclusiveEnd()!).Max(KeyComparer.Instance);
+            var first = all.MinBy(static range => range.Keys.Start, KeyComparer.Instance).Keys.Start;
+
+            // The end of a single key is a copy, so only that of the last one is made.
+            var last = all.MaxBy(static range => range.Keys.IsSingleKey ? range.Keys.Start : range.Keys.End, KeyComparer.Instance).Keys;
+            var end = all.Exists(static range => range.Keys.IsOpenEnded) ? null : last.ExclusiveEnd();
             samples.Set(
                 slot, new WriteSample(SampledVersion.Shorten(first.Span), end is null ? null : SampledVersion.Shorten(end.Span), Stopwatch.GetElapsedTime(0, ticks), now));
         }

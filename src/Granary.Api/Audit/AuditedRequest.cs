@@ -22,7 +22,7 @@ internal static class AuditedRequest
     /// <summary>Whether a request may change something.</summary>
     public static bool MayWrite(IMessage request) => request switch
     {
-        TxnRequest txn => Writes(txn),
+        TxnRequest txn => Writes(txn.AsEtcd),
         PutRequest or DeleteRangeRequest or CompactionRequest or LeaseGrantRequest or LeaseRevokeRequest => true,
         LockRequest or UnlockRequest or CampaignRequest or ProclaimRequest or ResignRequest => true,
         AlarmRequest alarm => alarm.Action != AlarmRequest.Types.AlarmAction.Get,

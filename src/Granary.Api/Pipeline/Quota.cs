@@ -36,6 +36,7 @@ internal sealed partial class Quota(
     public static long CostOf(IMessage? request) => request switch
     {
         PutRequest put => put.Key.Length + put.Value.Length + KeyValueBytes,
+        TxnRequest { Batch: { } batch } => CostOf(batch.Operations),
         TxnRequest txn => Math.Max(CostOf(txn.Success), CostOf(txn.Failure)),
         LeaseGrantRequest => LeaseBytes,
         LockRequest @lock => @lock.Name.Length + KeyValueBytes + LeaseBytes,
@@ -129,6 +130,17 @@ internal sealed partial class Quota(
         var free = cluster.Bytes is > 0 and var quota ? quota - replica.ChargedBytes(quota) : long.MaxValue;
         Interlocked.Exchange(ref _freeBytes, free);
         return free;
+    }
+
+    private static long CostOf(ReadOnlySpan<IMessage> operations)
+    {
+        var cost = 0L;
+        foreach (var operation in operations)
+        {
+            cost += CostOf(operation);
+        }
+
+        return cost;
     }
 
     private static long CostOf(RepeatedField<RequestOp> branch)

@@ -85,7 +85,7 @@ internal sealed class RpcSpans(Callers callers, ApiOptions options)
         RangeRequest range => Keys(span, range.Key, range.RangeEnd).SetTag("granary.serializable", range.Serializable),
         PutRequest put => Keys(span, put.Key).SetLease(put.Lease),
         DeleteRangeRequest deletion => Keys(span, deletion.Key, deletion.RangeEnd),
-        TxnRequest txn => Keys(span, txn.Compare.FirstOrDefault()?.Key).SetTag("granary.txn.compares", txn.Compare.Count),
+        TxnRequest { AsEtcd: var txn } => Keys(span, txn.Compare.FirstOrDefault()?.Key).SetTag("granary.txn.compares", txn.Compare.Count),
         LeaseRevokeRequest revocation => span.SetLease(revocation.ID),
         LeaseTimeToLiveRequest query => span.SetLease(query.ID),
         LockRequest locking => Keys(span, locking.Name).SetLease(locking.Lease),

@@ -28,6 +28,10 @@ internal abstract class DirectCalls : ICalls
 
     public TimeSpan CallTimeout { get; }
 
+    public bool PassesBatches => true;
+
+    public virtual ILocalReads? Local => null;
+
     public async Task<TResponse> Invoke<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage

@@ -37,6 +37,8 @@ internal sealed class GrpcCalls : ICalls
 
     public bool HasTokenSource { get; }
 
+    public bool PassesBatches => true;
+
     public ILogger Logger { get; }
 
     public Task<TResponse> Invoke<TRequest, TResponse>(

@@ -50,5 +50,11 @@ internal interface ICalls : IDisposable
     /// <summary>Whether tokens come from the application, so that a rejected one may be replaced only later.</summary>
     bool HasTokenSource => false;
 
+    /// <summary>Whether requests reach the server as they are, so that one may have <see cref="TxnRequest.Writes"/>.</summary>
+    bool PassesBatches => false;
+
+    /// <summary>Null unless this process may have a replica.</summary>
+    ILocalReads? Local => null;
+
     ILogger Logger => NullLogger.Instance;
 }

@@ -19,9 +19,9 @@ namespace Granary.Client;
 public sealed class Txn
 {
     private readonly ICalls _calls;
-    private readonly TxnRequest _request = new();
+    private readonly TxnRequest _request;
 
-    internal Txn(ICalls calls) => _calls = calls;
+    internal Txn(ICalls calls, TxnRequest? request = null) => (_calls, _request) = (calls, request ?? new());
 
     internal ICalls Calls => _calls;
 
@@ -80,6 +80,9 @@ public sealed class Txn
         var response = await _calls.Invoke(UnaryMethods.ReadTxn, readOnly, cancellationToken).ConfigureAwait(false);
         return TxnResult.Of(response) with { Results = [] };
     }
+
+    /// <summary>Executes a transaction of reads on a replica in this process. Returns null if that takes a request.</summary>
+    internal TxnResult? TryReadLocally() => _calls.Local?.TryRead(_request) is { } response ? TxnResult.Of(response) : null;
 
     private static bool IsRead(TxnRequest request) => request.Success.Concat(request.Failure).All(static operation => operation.RequestCase switch
     {

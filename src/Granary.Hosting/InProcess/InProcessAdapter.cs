@@ -7,12 +7,15 @@ using Grpc.Core;
 namespace Granary.Hosting.InProcess;
 
 /// <summary>The in-process adapter of the request pipeline. Its failures are those that a gRPC client would see.</summary>
-internal sealed class InProcessAdapter(RpcMethods methods, RequestPipeline pipeline) : IDisposable
+internal sealed class InProcessAdapter(RpcMethods methods, RequestPipeline pipeline, LocalReads local) : IDisposable
 {
     private volatile bool _isClosed;
 
     /// <summary>The long-running calls of this process's application, which outlast those of all other clients in a stop.</summary>
     public LongRunningCalls ApplicationCalls { get; } = new();
+
+    /// <summary>Null once the server has been disposed of.</summary>
+    public LocalReads? Local => _isClosed ? null : local;
 
     /// <summary>Makes a call with one request and one response. The method may be a stream that responds once to each request.</summary>
     /// <exception cref="RpcException">The call has failed.</exception>

@@ -12,7 +12,11 @@ namespace Granary.Hosting.InProcess;
 /// <summary>The client's transport inside a server. It calls the in-process adapter.</summary>
 internal sealed class InProcessCalls(InProcessAdapter adapter, TimeSpan callTimeout, TimeProvider time) : DirectCalls(callTimeout, time)
 {
-    private readonly CallOrigin _origin = new(Caller.Server, "in-cluster") { ApplicationCalls = adapter.ApplicationCalls };
+    public const string Peer = "in-cluster";
+
+    private readonly CallOrigin _origin = new(Caller.Server, Peer) { ApplicationCalls = adapter.ApplicationCalls };
+
+    public override ILocalReads? Local => adapter.Local;
 
     protected override bool IsRetryable(CallKind kind, RpcException failure, int attempt) =>
         !adapter.ApplicationCalls.AreEnding && base.IsRetryable(kind, failure, attempt);
@@ -37,8 +41,9 @@ internal sealed class InProcessCalls(InProcessAdapter adapter, TimeSpan callTime
         RequestContext.Clear();
         using var call = new InProcessCall(method.Grpc.FullName, _origin, requiresLeader: false, ends.Token, cancellationToken);
 
-        // Copy a write: the store retains what it is given, and the caller still owns its arrays.
-        return (TResponse)await adapter.Call(method.Kind == CallKind.Write ? Copy(request) : request, call).ConfigureAwait(false);
+        // Copy a write: the store retains what it is given, and the caller still owns its arrays. A batch owns its buffer.
+        var isBorrowed = method.Kind == CallKind.Write && request is not TxnRequest { Writes.IsEmpty: false };
+        return (TResponse)await adapter.Call(isBorrowed ? Copy(request) : request, call).ConfigureAwait(false);
     }
 
     private IAsyncEnumerable<WatchPart> OpenWatch(WatchCreateRequest request, WatchProgress? progress, CancellationToken token)

@@ -36,7 +36,7 @@ internal static class StoreComposition
         services.AddSingleton(storage.LogErasure).AddSingleton<Defragmentation>();
         engine.AddStoreServices(services);
         services.AddGranaryApi(api);
-        services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();
+        services.AddSingleton<InProcessAdapter>().AddSingleton<LocalReads>().AddSingleton<IStreamStore, StreamStore>();
         BackupService.AddTo(services, options, server.Diagnostics.Loggers);
         if (options.AutoDefragInterval > TimeSpan.Zero && options.Engine.SurvivesRestart())
         {

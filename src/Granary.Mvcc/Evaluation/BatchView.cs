@@ -25,8 +25,8 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
     // The entry of _changed before each change of the current request, newest last.
     private readonly List<(ByteString Key, bool WasChanged, KeyValue? Before)> _undo = [];
 
-    // The last committed version that was found. A txn usually compares a key and then writes it, and each lookup copies the value.
-    private KeyValue? _lastFound;
+    /// <summary>The last committed version that was found. A txn usually compares a key and then writes it, and a lookup copies.</summary>
+    public KeyValue? LastFound { get; set; }
 
     /// <summary>The revision that the batch has reached so far, assuming that no other batch commits first.</summary>
     public long Revision { get; set; } = committed.Revision;
@@ -98,12 +98,12 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
             return changed;
         }
 
-        if (_lastFound is null || !_lastFound.Key.Span.SequenceEqual(key.Span))
+        if (LastFound is null || !LastFound.Key.Span.SequenceEqual(key.Span))
         {
-            _lastFound = committed.Find(key, committed.Revision);
+            LastFound = committed.Find(key, committed.Revision);
         }
 
-        return _lastFound is null || IsDeleted(key, _lastFound.Lease) ? null : _lastFound;
+        return LastFound is null || IsDeleted(key, LastFound.Lease) ? null : LastFound;
     }
 
     public IKeyValueCursor Scan(KeyRange keys, long revision)

@@ -36,7 +36,7 @@ public static class RequestAccess
             PutRequest put => Check(put),
             DeleteRangeRequest delete =>
                 access.Write(delete.Key, delete.RangeEnd) ?? (delete.PrevKv ? access.Read(delete.Key, delete.RangeEnd) : null),
-            TxnRequest txn => Check(txn),
+            TxnRequest txn => Check(txn.AsEtcd),
             LeaseRevokeRequest revoke => CheckLease(revoke.ID),
             _ => throw new ArgumentException($"{request.Descriptor.Name} requires no key permissions.", nameof(request)),
         };

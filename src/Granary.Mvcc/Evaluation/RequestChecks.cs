@@ -1,5 +1,7 @@
+using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Keys;
 using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
@@ -60,10 +62,60 @@ public static class RequestChecks
     /// <param name="request">The txn. Both branches and all nested txns are checked.</param>
     /// <param name="maxOps">The limit for each of the comparisons, success operations and failure operations. A nested txn gets what the outer
     /// one leaves.</param>
-    public static EtcdError? Check(TxnRequest request, int maxOps) => CheckShape(request, maxOps, MaxTxnDepth) ?? TxnKeyOverlap.Check(request);
+    public static EtcdError? Check(TxnRequest request, int maxOps)
+    {
+        if (request.Batch is not { } batch)
+        {
+            return CheckShape(request, maxOps, MaxTxnDepth) ?? TxnKeyOverlap.Check(request);
+        }
+
+        if (batch.Count == 0 || request is not { Compare: [], Success: [], Failure: [] })
+        {
+            return EtcdError.InvalidBatch;
+        }
+
+        return batch.Count > Math.Max(1, maxOps) ? EtcdError.TooManyOps : IsPlain(batch, maxOps) ? null : Check(batch.ToTxn(), maxOps);
+    }
+
+    // Whether its txn is certain to be valid: it is well within the limit, and changes only single keys, each once.
+    private static bool IsPlain(WriteBatch batch, int maxOps)
+    {
+        for (var write = 0; write < batch.Count; write++)
+        {
+            if (batch.Count + Math.Max(batch.ConditionsOf(write).Length, batch.OperationsOf(write).Length) > maxOps)
+            {
+                return false;
+            }
+        }
+
+        foreach (var condition in batch.Conditions)
+        {
+            if (condition.Key.IsEmpty)
+            {
+                return false;
+            }
+        }
+
+        var changed = new HashSet<ByteString>(batch.Operations.Length, KeyComparer.Instance);
+        foreach (var operation in batch.Operations)
+        {
+            var key = operation is DeleteRangeRequest { RangeEnd.IsEmpty: true } deletion ? deletion.Key : (operation as PutRequest)?.Key;
+            if (key is null || key.IsEmpty || !changed.Add(key))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
 
     private static EtcdError? CheckShape(TxnRequest request, int maxOps, int depthLeft)
     {
+        if (!request.Writes.IsEmpty)
+        {
+            return EtcdError.InvalidBatch;
+        }
+
         var ops = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));
         if (ops > maxOps || depthLeft == 0)
         {

@@ -16,6 +16,7 @@ public static class RestartWrites
     public static long ReserveFor(IMessage? request) => request switch
     {
         PutRequest put => ReserveFor(put.Key.ToStringUtf8()),
+        TxnRequest { Batch: { } batch } => ReserveFor(batch.ToTxn()),
         TxnRequest txn => txn.Success.Concat(txn.Failure).Select(ReserveFor).Append(MembershipBytes).Min(),
         RequestOp { RequestPut: { } put } => ReserveFor(put),
         RequestOp { RequestTxn: { } txn } => ReserveFor(txn),

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -10,6 +11,11 @@ internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, Deleti
     /// <exception cref="EtcdException">The whole txn is rejected.</exception>
     public TxnResponse Apply(TxnRequest request, CancellationToken cancellationToken)
     {
+        if (request.Batch is { } writes)
+        {
+            return Apply(writes, cancellationToken);
+        }
+
         var path = ChoosePath(request, cancellationToken);
         CheckPuts(path);
         CheckRanges(path);
@@ -18,15 +24,69 @@ internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, Deleti
         return response;
     }
 
+    // The steps are those of a txn.
+    private TxnResponse Apply(WriteBatch writes, CancellationToken cancellationToken)
+    {
+        var outcomes = new byte[writes.Count];
+
+        // A write usually replaces the key of its first condition, which then needs no second lookup.
+        var compared = new KeyValue?[writes.Count];
+
+        // The writes of an index repeat most conditions of the one before.
+        ReadOnlySpan<Compare> known = [];
+        for (var write = 0; write < writes.Count; write++)
+        {
+            var conditions = writes.ConditionsOf(write);
+            var held = 0;
+            for (; held < conditions.Length; held++)
+            {
+                var isKnown = held < known.Length && known[held].Equals(conditions[held]);
+                if (!isKnown && !Holds(conditions[held], cancellationToken))
+                {
+                    break;
+                }
+
+                compared[write] ??= batch.View.LastFound;
+            }
+
+            known = conditions[..held];
+            outcomes[write] = held == conditions.Length ? (byte)1 : (byte)0;
+        }
+
+        for (var write = 0; write < writes.Count; write++)
+        {
+            batch.View.LastFound = compared[write];
+            foreach (var operation in outcomes[write] == 1 ? writes.OperationsOf(write) : [])
+            {
+                if (operation is PutRequest put)
+                {
+                    puts.Check(put, leaseFirst: false);
+                    batch.Put(put, batch.View.Find(put.Key, batch.View.Revision));
+                }
+                else
+                {
+                    deletions.Apply((DeleteRangeRequest)operation, isTxn: true, cancellationToken);
+                }
+            }
+        }
+
+        return new TxnResponse { Header = batch.Header(), Succeeded = true, Outcomes = UnsafeByteOperations.UnsafeWrap(outcomes) };
+    }
+
+    private bool Holds(Compare compare, CancellationToken cancellationToken)
+    {
+        // The batch's own revisions exceed every committed one, whichever numbers they get.
+        var isWithCommitted = Math.Max(compare.ModRevision, compare.CreateRevision) <= batch.View.Committed.Revision;
+        return CompareEvaluation.Holds(compare, batch.View, isWithCommitted ? null : RecordRevisionRead, cancellationToken);
+    }
+
     /// <summary>The branches that the comparisons select, all evaluated on the state before the txn.</summary>
     private TxnPath ChoosePath(TxnRequest request, CancellationToken cancellationToken)
     {
         var succeeded = true;
         foreach (var compare in request.Compare)
         {
-            // The batch's own revisions exceed every committed one, whichever numbers they get.
-            var isWithCommitted = Math.Max(compare.ModRevision, compare.CreateRevision) <= batch.View.Committed.Revision;
-            if (!CompareEvaluation.Holds(compare, batch.View, isWithCommitted ? null : RecordRevisionRead, cancellationToken))
+            if (!Holds(compare, cancellationToken))
             {
                 succeeded = false;
                 break;

@@ -10,6 +10,11 @@ public static class TxnShape
     /// <summary>Whether every operation of both branches is a plain range; a nested txn makes it a write, even an idle one.</summary>
     public static bool IsReadOnly(TxnRequest request)
     {
+        if (!request.Writes.IsEmpty)
+        {
+            return false;
+        }
+
         foreach (var op in request.Success)
         {
             if (op.RequestCase != RequestOp.RequestOneofCase.RequestRange)
@@ -52,7 +57,8 @@ public static class TxnShape
     }
 
     /// <summary>Whether any operation deletes a key range, which may have any number of keys.</summary>
-    public static bool DeletesRange(TxnRequest request) => request.Success.Any(DeletesRange) || request.Failure.Any(DeletesRange);
+    public static bool DeletesRange(TxnRequest request) =>
+        request.Batch is { } batch ? DeletesRange(batch) : request.Success.Any(DeletesRange) || request.Failure.Any(DeletesRange);
 
     /// <summary>Whether all ranges of a read-only txn are serializable.</summary>
     public static bool IsSerializable(TxnRequest request) =>
@@ -68,6 +74,19 @@ public static class TxnShape
 
         var first = request.Success.FirstOrDefault() ?? request.Failure.FirstOrDefault();
         return first?.RequestRange.Key ?? KeyRange.All.Start;
+    }
+
+    private static bool DeletesRange(WriteBatch batch)
+    {
+        foreach (var operation in batch.Operations)
+        {
+            if (operation is DeleteRangeRequest { RangeEnd.IsEmpty: false })
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     private static bool DeletesRange(RequestOp op) =>

@@ -21,6 +21,18 @@ public static class RequestKeys
             case DeleteRangeRequest delete:
                 visit(state, new KeyRange(delete.Key, delete.RangeEnd), true);
                 break;
+            case TxnRequest { Batch: { } batch }:
+                foreach (var condition in batch.Conditions)
+                {
+                    visit(state, new KeyRange(condition.Key, condition.RangeEnd), false);
+                }
+
+                foreach (var operation in batch.Operations)
+                {
+                    Visit(operation, state, visit);
+                }
+
+                break;
             case TxnRequest txn:
                 for (var i = 0; i < txn.Compare.Count; i++)
                 {
@@ -36,7 +48,8 @@ public static class RequestKeys
     /// <summary>The key ranges of a request, and whether each is written.</summary>
     public static List<(KeyRange Keys, bool IsWrite)> Of(IMessage? request)
     {
-        var all = new List<(KeyRange, bool)>();
+        var count = request is TxnRequest { Batch: { } batch } ? batch.Conditions.Length + batch.Operations.Length : 0;
+        var all = new List<(KeyRange, bool)>(count);
         Visit(request, all, static (all, keys, isWrite) => all.Add((keys, isWrite)));
         return all;
     }

@@ -5,6 +5,7 @@ using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Protos;
 using Grpc.Core;
+using KeyValue = Granary.Client.KeyValue;
 
 namespace Granary.Orleans.Server.Stores;
 
@@ -13,11 +14,27 @@ namespace Granary.Orleans.Server.Stores;
 /// A call on the local route waits for the server's start or restart. When the route changes, a read in flight is repeated on the new one,
 /// and a stream ends so that its watch resumes there. A write in flight keeps its route until its timeout, because it may have been sent.
 /// </remarks>
-internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> server, ILogger logger) : ICalls
+internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> server, ILogger logger) : ICalls, ILocalReads
 {
     public TimeSpan CallTimeout => server.Value.CallTimeout;
 
     public ILogger Logger => logger;
+
+    public bool PassesBatches => true;
+
+    public ILocalReads Local => this;
+
+    public TxnResponse? TryRead(TxnRequest request)
+    {
+        using var use = TryUseLocal();
+        return use?.Run.Calls.Local?.TryRead(request);
+    }
+
+    public int TryGet(ReadOnlySpan<Bytes> wanted, long revision, Span<KeyValue?> found)
+    {
+        using var use = TryUseLocal();
+        return use?.Run.Calls.Local?.TryGet(wanted, revision, found) ?? 0;
+    }
 
     public async Task<TResponse> Invoke<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
@@ -69,6 +86,8 @@ internal sealed class RoutedCalls(CallRoutes routes, Lazy<SupervisedServer> serv
     {
         // The host stops the server.
     }
+
+    private ServerRun.Use? TryUseLocal() => routes.Current.IsLocal ? server.Value.TryUseNow() : null;
 
     private async ValueTask<OpenRoute> Open(CallRoute route, TimeSpan timeout, CancellationToken cancellationToken)
     {

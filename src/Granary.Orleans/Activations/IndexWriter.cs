@@ -39,47 +39,80 @@ internal sealed class IndexWriter(
 
         var (replaced, isReadable, isRejected) = await ReadReplaced(state, etag, cancellationToken);
         var folders = Array.ConvertAll(values.Indexes, static index => index.Folder);
-        List<Bytes> added = [];
-        List<Bytes> outdated = [];
+        List<Operation> operations = [];
+        List<Condition> conditions = [];
         List<UniqueClaim> claims = [];
-        foreach (var (i, index) in values.Indexes.Index())
+        var (bytes, outdated) = (0, 0);
+        for (var i = 0; i < folders.Length; i++)
         {
-            foreach (var (encoded, value) in values.Except(replaced, i))
+            conditions.Add(folders[i].Fence);
+            foreach (var (encoded, value) in values.Values[i])
             {
-                added.Add(folders[i].Entry(encoded, key));
-                if (index.IsExclusive(encoded))
+                if (replaced?.Has(i, encoded) is true)
                 {
-                    claims.Add(new UniqueClaim(index, folders[i], encoded, value));
+                    continue;
+                }
+
+                operations.Add(Op.Put(EntryOf(i, encoded), default));
+                if (values.Indexes[i].IsExclusive(encoded))
+                {
+                    claims.Add(new UniqueClaim(values.Indexes[i], folders[i], encoded, value));
                 }
             }
-
-            outdated.AddRange(replaced?.Except(values, i).Select(value => folders[i].Entry(value.Key, key)) ?? []);
         }
 
-        var reads = await Task.WhenAll(claims.Select(claim => CheckForeignHolders(claim, key, isRejected, cancellationToken)));
+        for (var i = 0; i < folders.Length && replaced is not null; i++)
+        {
+            foreach (var (encoded, _) in replaced.Values[i])
+            {
+                if (!values.Has(i, encoded) && ++outdated <= StateIndex.MaxValues)
+                {
+                    operations.Add(Op.Delete(EntryOf(i, encoded)));
+                }
+            }
+        }
+
+        List<Bytes> claimed = [];
+        foreach (var claim in claims)
+        {
+            conditions.Add(claim.IsFree);
+            claimed.Add(claim.Prefix);
+            bytes += 2 * claim.Prefix.Length;
+        }
+
+        // An index's claims are adjacent, and its earliest read decides its guard.
+        var reads = await Task.WhenAll(claims.ConvertAll(claim => CheckForeignHolders(claim, key, isRejected, cancellationToken)));
+        var firstGuard = conditions.Count;
+        for (var (i, earliest) = (0, 0); i < claims.Count; i++)
+        {
+            earliest = reads[i].Entries.Revision < reads[earliest].Entries.Revision ? i : earliest;
+            if (i + 1 == claims.Count || claims[i + 1].Index != claims[i].Index)
+            {
+                var announcement = reads[earliest].Folder.ClaimKey(Random.Shared.Next(ClaimKeys));
+                conditions.AddRange(GuardOf(reads[earliest]));
+                operations.Add(Op.Put(announcement, default));
+                claimed.Add(announcement);
+                bytes += 6 * announcement.Length;
+                earliest = i + 1;
+            }
+        }
 
         // Without the mark, the followers remove the entries that this write has left.
-        var isExact = isReadable && outdated.Count <= StateIndex.MaxValues;
-        outdated = [.. outdated.Take(StateIndex.MaxValues)];
-        var bytes = added.Concat(outdated).Sum(static entry => entry.Length) + claims.Sum(static claim => 2 * claim.Prefix.Length);
-        var write = new StoreWrite(key, bytes, [.. added.Select(static one => Op.Put(one, default)), .. outdated.Select(Delete)])
+        var isExact = isReadable && outdated <= StateIndex.MaxValues;
+        var write = new StoreWrite(key, bytes, [.. operations])
         {
-            If = [.. folders.Select(static folder => folder.Fence), .. claims.Select(static claim => claim.IsFree)],
-            Claims = [.. claims.Select(static claim => claim.Prefix)],
+            If = [.. conditions],
+            Claims = [.. claimed],
             Mark = isExact && isMarked ? follower.Mark : null,
         };
+        return new IndexUpdate(write, values.Indexes, folders, claims, write.If[firstGuard..]);
 
-        List<Condition> guards = [];
-        foreach (var ofIndex in claims.Zip(reads).GroupBy(static one => one.First.Index, static one => one.Second))
+        Bytes EntryOf(int index, string encoded)
         {
-            var guard = Guard(ofIndex.Key, ofIndex.MinBy(static read => read.Entries.Revision)!, key);
-            guards.AddRange(guard.If);
-            write = write.With(guard);
+            var entry = folders[index].Entry(encoded, key);
+            bytes += entry.Length;
+            return entry;
         }
-
-        return new IndexUpdate(write, values.Indexes, folders, claims, [.. guards]);
-
-        static Operation Delete(Bytes entry) => Op.Delete(entry);
     }
 
     /// <summary>Returns whether a txn that has failed although its ETag matched is worth preparing again.</summary>
@@ -122,23 +155,12 @@ internal sealed class IndexWriter(
     }
 
     // Requires that the read of a claim still holds: the index has not been dropped, and no other definition has given out a value.
-    private StoreWrite Guard(StateIndex index, IndexRead read, Bytes state)
-    {
-        var all = KeyRange.Prefix(keys.AllClaims(index.StateType, index.Name));
-        var own = KeyRange.Prefix(read.Folder.Claims);
-        var after = read.Entries.Revision + 1;
-        Bytes announcement = $"{read.Folder.Claims}{RandomNumberGenerator.GetInt32(ClaimKeys):x2}";
-        return new StoreWrite(state, 6 * announcement.Length, Op.Put(announcement, default))
-        {
-            If =
-            [
-                When.CreateRevision(read.Folder.Record) == read.Record.CreateRevision,
-                When.ModRevision(KeyRange.Between(all.Key, own.Key)) < after,
-                When.ModRevision(KeyRange.Between(own.End, all.End)) < after,
-            ],
-            Claims = [announcement],
-        };
-    }
+    private static Condition[] GuardOf(IndexRead read) =>
+    [
+        When.CreateRevision(read.Folder.Record) == read.Record.CreateRevision,
+        When.ModRevision(read.Folder.EarlierClaims) < read.Entries.Revision + 1,
+        When.ModRevision(read.Folder.LaterClaims) < read.Entries.Revision + 1,
+    ];
 
     private void RequireRecognizable(TrackedState state, StateIndex index)
     {
@@ -160,8 +182,14 @@ internal sealed class IndexWriter(
     private async Task<IndexRead> CheckForeignHolders(UniqueClaim claim, Bytes own, bool isRejected, CancellationToken cancellationToken)
     {
         var read = await reader.ReadSuspects(claim.Index, claim.Encoded, isRejected ? own : default(Bytes?), cancellationToken);
-        foreach (var key in read.Suspects.Select(entry => keys.Parse(claim.Index, entry).State).Where(key => key != own))
+        foreach (var entry in read.Suspects)
         {
+            var key = keys.Parse(claim.Index, entry).State;
+            if (key == own)
+            {
+                continue;
+            }
+
             await expired.ClearIfExpired(claim.Index.StateType, key, cancellationToken);
             var state = await entries.ReadValues(claim.Index, key, cancellationToken);
             if (state.IsUnreadable || state.Values.ContainsKey(claim.Encoded))

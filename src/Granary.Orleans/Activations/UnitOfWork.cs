@@ -86,28 +86,10 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         : silo.Outside(id, memory, typeof(T)).Store(storage, name, memory, isClear, part, cancellationToken);
 
     /// <inheritdoc cref="IUnitOfWork.Store{T}" path="/summary"/>
-    public async Task<bool> Store(TrackedState state, bool isClear, StoreWrite? part, CancellationToken cancellationToken)
+    public Task<bool> Store(TrackedState state, bool isClear, StoreWrite? part, CancellationToken cancellationToken)
     {
-        try
-        {
-            RequireNotAbandoned();
-            RequireNoOtherCallHalfway();
-            RequireNotUndone(state);
-            if (Txn is { Acknowledgement: null })
-            {
-                Txn.Defer(state, isClear);
-                return false;
-            }
-
-            _lastWrite = Commit(state, isClear, part, cancellationToken);
-            await _lastWrite;
-            return true;
-        }
-        catch (Exception refusal) when (state.Kind == StateKind.Journal && JournalFailure.IsLasting(refusal, state))
-        {
-            Abandon(refusal);
-            return await Journal!.EndActivation(refusal);
-        }
+        var storing = Start(state, isClear, part, cancellationToken);
+        return state.Kind == StateKind.Journal ? EndIfRefused(storing, state) : storing;
     }
 
     /// <summary>Ends the activation without storing anything more. Returns the reason.</summary>
@@ -129,12 +111,48 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
     [LoggerMessage(2, LogLevel.Warning, "{Grain} is deactivated without its staged items and unsaved changes. A call has failed: {Reason}")]
     private static partial void LogAbandoned(ILogger logger, GrainId grain, string reason);
 
-    private async Task Commit(TrackedState state, bool isClear, StoreWrite? part, CancellationToken cancellationToken)
+    private Task<bool> Start(TrackedState state, bool isClear, StoreWrite? part, CancellationToken cancellationToken)
+    {
+        try
+        {
+            RequireNotAbandoned();
+            RequireNoOtherCallHalfway();
+            RequireNotUndone(state);
+            if (Txn is { Acknowledgement: null })
+            {
+                Txn.Defer(state, isClear);
+                return Task.FromResult(false);
+            }
+        }
+        catch (Exception refusal)
+        {
+            return Task.FromException<bool>(refusal);
+        }
+
+        var commit = Commit(state, isClear, part, cancellationToken);
+        _lastWrite = commit;
+        return commit;
+    }
+
+    private async Task<bool> EndIfRefused(Task<bool> storing, TrackedState journal)
+    {
+        try
+        {
+            return await storing;
+        }
+        catch (Exception refusal) when (JournalFailure.IsLasting(refusal, journal))
+        {
+            Abandon(refusal);
+            return await Journal!.EndActivation(refusal);
+        }
+    }
+
+    private async Task<bool> Commit(TrackedState state, bool isClear, StoreWrite? part, CancellationToken cancellationToken)
     {
         // The grain's other calls can run at any await, so everything is captured before the first.
         var key = state.Key;
         var etag = state.ETag;
-        var items = Items?.Claim(key) ?? [];
+        var items = Items?.Claim(key);
         CurrentCall?.IsHalfway = false;
         if (state.IsLost || (!isClear && HasExpired(state)))
         {
@@ -150,7 +168,7 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         var isExpiry = isClear && activation is null && state.StoredExpiry <= silo.Clock.GetUtcNow();
         var isMarked = !isClear || isExpiry;
         var entries = indexed is null ? null : await silo.Indexes.Prepare(state, etag, indexed, isMarked, cancellationToken);
-        var published = items is [] ? null : await StagedItems.Prepare(items, cancellationToken);
+        var published = items is null or [] ? null : await StagedItems.Prepare(items, cancellationToken);
         var parts = StoreWrite.Combine(part, entries?.Write, published?.Write, Txn?.Acknowledgement);
 
         long? revision = null;
@@ -176,7 +194,7 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
             {
                 parts = parts with { Mark = null };
             }
-            catch (Exception unknown) when (isClear && etag is null && items.Count > 0 && MayHaveHappened(unknown))
+            catch (Exception unknown) when (isClear && etag is null && published is not null && MayHaveHappened(unknown))
             {
                 // The clear of a missing state changes no ETag that would keep a second attempt from publishing its items again.
                 Abandon(unknown);
@@ -193,11 +211,16 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         state.ETag = isClear ? null : ETags.Of(revision.Value);
         state.Exists = !isClear;
         state.Indexed = (state.ETag, indexed);
-        Items?.Remove(items.ToHashSet().Contains, failure: null);
+        if (published is not null)
+        {
+            Items!.Remove(items!.ToHashSet().Contains, failure: null);
+        }
+
         _unsaved?.Remove(key);
         Txn?.IsStored = true;
         SetExpiry(state, expiresAt);
         await (published?.Complete(revision.Value) ?? Task.CompletedTask);
+        return true;
 
         static bool MayHaveHappened(Exception error) => error is GranaryException { MayHaveHappened: true } or OperationCanceledException;
     }

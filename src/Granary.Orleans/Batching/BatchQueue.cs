@@ -20,7 +20,7 @@ namespace Granary.Orleans.Batching;
 /// <param name="time">Measures that timeout.</param>
 internal sealed class BatchQueue<TRequest, TResult>(
     Func<TRequest, CancellationToken, Task<TResult>> sendOne,
-    Func<IEnumerable<TRequest>, CancellationToken, Task<IEnumerable<TResult>>> sendAll,
+    Func<IReadOnlyList<TRequest>, CancellationToken, Task<IEnumerable<TResult>>> sendAll,
     Func<TimeSpan> callTimeout,
     TimeProvider time)
 {
@@ -28,14 +28,15 @@ internal sealed class BatchQueue<TRequest, TResult>(
     private const int MaxPartialCalls = 2;
 
     private readonly Lock _gate = new();
-    private Dictionary<Bytes, WaitingRequest<TRequest, TResult>> _waiting = [];
+    private readonly HashSet<Bytes> _waitingKeys = [];
     private readonly HashSet<Bytes> _waitingClaims = [];
+    private RequestBatch<TRequest, TResult>? _waiting;
     private int _waitingBytes;
     private int _calls;
 
-    // These are within the servers' default limits, and shrink if a server has lower ones.
+    // These are within the servers' default limits, and shrink if a server has lower ones. A batch's buffer is no large object.
     private volatile int _maxRequests = 64;
-    private volatile int _maxBytes = 256 << 10;
+    private volatile int _maxBytes = 80_000;
 
     /// <summary>Whether the requests are writes, whose outcome is unknown if they time out after they were sent.</summary>
     public bool HasWrites { get; init; }
@@ -50,19 +51,23 @@ internal sealed class BatchQueue<TRequest, TResult>(
         bool canJoin;
         lock (_gate)
         {
-            canJoin = bytes <= _maxBytes / 2 && !_waiting.ContainsKey(key) && (claims is [] || !_waitingClaims.Overlaps(claims));
+            canJoin = bytes <= _maxBytes / 2 && !_waitingKeys.Contains(key) && (claims is [] || !_waitingClaims.Overlaps(claims));
             if (canJoin && _calls >= MaxPartialCalls)
             {
-                if (_waiting.Count >= _maxRequests || _waitingBytes + bytes > _maxBytes)
+                if (_waiting is not null && (_waiting.Count >= _maxRequests || _waitingBytes + bytes > _maxBytes))
                 {
                     SendWaiting();
                 }
 
-                var pending = new WaitingRequest<TRequest, TResult>(request, HasWrites);
-                _waiting.Add(key, pending);
-                _waitingClaims.UnionWith(claims);
+                _waiting ??= new RequestBatch<TRequest, TResult>(HasWrites, callTimeout(), time);
+                _waitingKeys.Add(key);
+                foreach (var claim in claims)
+                {
+                    _waitingClaims.Add(claim);
+                }
+
                 _waitingBytes += bytes;
-                return pending.Wait(callTimeout(), time, cancellationToken);
+                return _waiting.Add(request, cancellationToken);
             }
 
             // Requests that never wait are not counted, or a stream of them would keep the others waiting.
@@ -89,7 +94,7 @@ internal sealed class BatchQueue<TRequest, TResult>(
         lock (_gate)
         {
             _calls--;
-            if (_calls < MaxPartialCalls && _waiting.Count > 0)
+            if (_calls < MaxPartialCalls && _waiting is not null)
             {
                 SendWaiting();
             }
@@ -99,46 +104,45 @@ internal sealed class BatchQueue<TRequest, TResult>(
     // The batch runs without the scheduler and the context of any caller.
     private void SendWaiting()
     {
-        var batch = _waiting.Values;
-        var bytes = _waitingBytes;
-        _waiting = [];
+        var (batch, bytes) = (_waiting!, _waitingBytes);
+        (_waiting, _waitingBytes) = (null, 0);
+        _waitingKeys.Clear();
         _waitingClaims.Clear();
-        _waitingBytes = 0;
         _calls++;
         ThreadPool.UnsafeQueueUserWorkItem(state => _ = Send(batch, bytes), state: null);
     }
 
-    private async Task Send(IEnumerable<WaitingRequest<TRequest, TResult>> waiting, int bytes)
+    private async Task Send(RequestBatch<TRequest, TResult> batch, int bytes)
     {
-        var batch = waiting.Where(static pending => pending.TryMarkSent()).ToList();
+        var requests = batch.Send();
         try
         {
-            if (batch.Count < 2 || !await TrySendTogether(batch, bytes))
+            if (requests.Count < 2 || !await TrySendTogether(requests, bytes, batch.Abandoned))
             {
-                await Task.WhenAll(batch.Select(SendAlone));
+                await Task.WhenAll(requests.Select(pending => SendAlone(pending, batch.Abandoned)));
             }
         }
         catch (Exception exception)
         {
-            batch.ForEach(pending => pending.Fail(exception));
+            requests.ForEach(pending => pending.TrySetException(exception));
         }
         finally
         {
+            batch.Dispose();
             EndCall();
         }
     }
 
     // Returns false if the batch has had no effect, for a reason that may be one request's alone.
-    private async Task<bool> TrySendTogether(List<WaitingRequest<TRequest, TResult>> batch, int bytes)
+    private async Task<bool> TrySendTogether(List<WaitingRequest<TRequest, TResult>> batch, int bytes, CancellationToken abandoned)
     {
-        using var cancellation = new SharedCancellation(batch.ConvertAll(static pending => pending.Abandoned));
         using var span = BatchSpans.Start(batch.Select(static pending => pending.Trace));
         try
         {
-            var results = await sendAll(batch.Select(static pending => pending.Request), cancellation.Token);
+            var results = await sendAll(batch.ConvertAll(static pending => pending.Request), abandoned);
             foreach (var (pending, result) in batch.Zip(results))
             {
-                pending.Complete(result);
+                pending.TrySetResult(result);
             }
 
             return true;
@@ -159,16 +163,19 @@ internal sealed class BatchQueue<TRequest, TResult>(
         }
     }
 
-    private async Task SendAlone(WaitingRequest<TRequest, TResult> pending)
+    private async Task SendAlone(WaitingRequest<TRequest, TResult> pending, CancellationToken abandoned)
     {
         try
         {
-            Activity.Current = pending.Trace is { IsStopped: false } trace ? trace : null;
-            pending.Complete(await sendOne(pending.Request, pending.Abandoned));
+            if (!pending.Task.IsCompleted)
+            {
+                Activity.Current = pending.Trace is { IsStopped: false } trace ? trace : null;
+                pending.TrySetResult(await sendOne(pending.Request, abandoned));
+            }
         }
         catch (Exception exception)
         {
-            pending.Fail(exception);
+            pending.TrySetException(exception);
         }
     }
 }

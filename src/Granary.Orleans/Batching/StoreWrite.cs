@@ -20,6 +20,7 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
 
     public Condition[] If { get; init; } = [];
 
+    /// <summary>Only for <see cref="StoreBatcher.Txn"/>.</summary>
     public Operation[] Else { get; init; } = [];
 
     /// <summary>What it must not share with another write of its batch, such as a unique value or a stream.</summary>
@@ -38,6 +39,8 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
             return Mark is null ? then : [.. then, Mark.Put];
         }
     }
+
+    public bool IsLarge => Math.Max(If.Length, Then.Length) > MaxOperations;
 
     public int EstimatedBytes => ValueBytes + ((If.Length + Then.Length + Else.Length) * (Key.Length + BytesPerOperation));
 

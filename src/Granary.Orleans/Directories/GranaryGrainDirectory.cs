@@ -88,18 +88,15 @@ internal sealed partial class GranaryGrainDirectory(
                 operations.Add(Op.Delete(OfSilo(there)));
             }
 
-            var write = new StoreWrite(key, value.Length, [.. operations])
-            {
-                If = [When.ModRevision(key) == revision],
-                Else = [Op.Range(key)],
-            };
+            var write = new StoreWrite(key, value.Length, [.. operations]) { If = [When.ModRevision(key) == revision] };
             var entered = await _batcher.Write(write, cancellationToken);
             if (entered.HasSucceeded)
             {
                 return address;
             }
 
-            (there, revision) = entered.Results[0].Range!.KeyValues is [var pair] ? (Entry.Decode(address.GrainId, pair.Value), pair.ModRevision) : (null, 0L);
+            var stored = await _batcher.Get(key, cancellationToken);
+            (there, revision) = stored is null ? (null, 0L) : (Entry.Decode(address.GrainId, stored.Value), stored.ModRevision);
             if (there is not null && (previousAddress is null || there.Matches(address) || !there.Matches(previousAddress)))
             {
                 return there;

@@ -121,7 +121,7 @@ internal sealed partial class IndexCheck(
             {
                 If = [When.ModRevision(key) == state.ModRevision],
             };
-            var read = await StoreBatcher.Of(client).Write(counts, cancellationToken);
+            var read = await StoreBatcher.Of(client).Txn(counts, cancellationToken);
             if (!read.HasSucceeded)
             {
                 return null;

@@ -160,7 +160,7 @@ internal sealed partial class IndexEntries(
                 Else = [Op.Range(folder.Departure, Count)],
                 Claims = claims,
             };
-            return _batcher.Write(write, cancellationToken);
+            return _batcher.Txn(write, cancellationToken);
         }
     }
 

@@ -25,7 +25,10 @@ internal sealed class IndexFolder
         Check = Builds + index.Build;
         Probe = $"{Builds}probe";
         Departure = $"{prefix}departures/{index.Build}";
-        Claims = $"{keys.AllClaims(index.StateType, index.Name)}{id}/";
+        var allClaims = KeyRange.Prefix(keys.AllClaims(index.StateType, index.Name));
+        Claims = $"{allClaims.Key}{id}/";
+        EarlierClaims = KeyRange.Between(allClaims.Key, Claims);
+        LaterClaims = KeyRange.Between(KeyRange.Prefix(Claims).End, allClaims.End);
         Lock = $"{keys.Prefix}!locks/{Tag}";
         Fence = When.IsMissing(Departure);
     }
@@ -61,7 +64,15 @@ internal sealed class IndexFolder
     /// <summary>The prefix of the keys that show other definitions when this one has last given out a unique value.</summary>
     public string Claims { get; }
 
+    /// <summary>Those keys of the definitions that sort before this one.</summary>
+    public KeyRange EarlierClaims { get; }
+
+    /// <summary>Those keys of the definitions that sort after this one.</summary>
+    public KeyRange LaterClaims { get; }
+
     public string Lock { get; }
+
+    public Bytes ClaimKey(int number) => $"{Claims}{number:x2}";
 
     /// <summary>Returns the keys of a range that starts below this folder.</summary>
     public KeyRange Below(KeyRange range) =>

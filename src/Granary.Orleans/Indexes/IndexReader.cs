@@ -232,19 +232,26 @@ internal sealed partial class IndexReader(
             _queue = new(ReadOne, ReadAll, () => client.Txn().Calls.CallTimeout, TimeProvider.System);
         }
 
-        public Task<Listing> Run(Operation listing, Bytes key, CancellationToken token) => _queue.Run(listing, key, 2 * key.Length, token);
+        public ValueTask<Listing> Run(Operation listing, Bytes key, CancellationToken token) =>
+            _client.Txn().Then(_status).Then(listing).TryReadLocally() is { } read
+                ? new(ListingOf(read, 0))
+                : new(_queue.Run(listing, key, 2 * key.Length, token));
 
         private async Task<Listing> ReadOne(Operation listing, CancellationToken token) => (await ReadAll([listing], token)).Single();
 
-        private async Task<IEnumerable<Listing>> ReadAll(IEnumerable<Operation> listings, CancellationToken token)
+        private async Task<IEnumerable<Listing>> ReadAll(IReadOnlyList<Operation> listings, CancellationToken token)
         {
             var read = await _client.Txn().Then([.. _status, .. listings]).CommitAsync(token);
+            return Enumerable.Range(0, listings.Count).Select(position => ListingOf(read, position));
+        }
+
+        private Listing ListingOf(TxnResult read, int position)
+        {
             var (stored, record) = (read.Results[0].Range!.KeyValues.SingleOrDefault(), _record);
             _record = record = record.ModRevision == stored?.ModRevision ? record : IndexRecord.Of(record.Key, stored);
             var isMarked = read.Results[1].Range!.KeyValues.SingleOrDefault()?.ModRevision == read.Revision;
             var isLeft = read.Results[2].Range!.Count > 0;
-            return read.Results.Skip(_status.Length)
-                .Select(result => new Listing(result.Range! with { Revision = read.Revision }, record, isMarked, isLeft));
+            return new Listing(read.Results[_status.Length + position].Range! with { Revision = read.Revision }, record, isMarked, isLeft);
         }
     }
 }

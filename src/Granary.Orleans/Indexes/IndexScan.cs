@@ -85,7 +85,7 @@ internal sealed class IndexScan(StateIndex index, IndexFolder folder, IGranaryCl
                 return true;
             }
 
-            var read = await _batcher.Write(new StoreWrite(state, 0, Op.Range(state, KeysOnly)), cancellationToken);
+            var read = await _batcher.Txn(new StoreWrite(state, 0, Op.Range(state, KeysOnly)), cancellationToken);
             return read.Results[0].Range!.KeyValues is not [var stored] || stored.ModRevision > revision;
         }
     }

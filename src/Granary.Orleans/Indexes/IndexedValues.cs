@@ -31,7 +31,7 @@ internal sealed record IndexedValues(StateIndex[] Indexes, Dictionary<string, ob
     {
         for (var i = 0; i < Indexes.Length; i++)
         {
-            if (Indexes[i].IsUnique && (other is null || other.Values[i].Count != Values[i].Count || Except(other, i).Any()))
+            if (Indexes[i].IsUnique && (other?.Values[i].Count != Values[i].Count || !Values[i].Keys.All(other.Values[i].ContainsKey)))
             {
                 return false;
             }
@@ -40,7 +40,5 @@ internal sealed record IndexedValues(StateIndex[] Indexes, Dictionary<string, ob
         return true;
     }
 
-    /// <summary>Returns the values of one index that another version lacks.</summary>
-    public IEnumerable<KeyValuePair<string, object>> Except(IndexedValues? other, int index) =>
-        Values[index].Where(value => other?.Values[index].ContainsKey(value.Key) is not true);
+    public bool Has(int index, string encoded) => Values[index].ContainsKey(encoded);
 }

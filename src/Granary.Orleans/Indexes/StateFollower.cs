@@ -31,7 +31,7 @@ internal sealed partial class StateFollower(
     private volatile WriteMark? _mark;
     private long _revision;
     private TaskCompletionSource? _advanced;
-    private Task<TxnResult>? _marking;
+    private Task<WriteResult>? _marking;
 
     // What the last mark says.
     private MarkContent? _lastMark;
@@ -179,7 +179,7 @@ internal sealed partial class StateFollower(
         }
 
         // For a relay, and for the versions of etcd that respond to a progress request before they send the events.
-        Task<TxnResult> PutMark() => _batcher.Write(new StoreWrite(keys.Mark, ValueBytes: 0) { Mark = Mark }, CancellationToken.None);
+        Task<WriteResult> PutMark() => _batcher.Write(new StoreWrite(keys.Mark, ValueBytes: 0) { Mark = Mark }, CancellationToken.None);
     }
 
     [LoggerMessage(1, LogLevel.Warning, "The indexes cannot follow the changes of the states; retrying: {Reason}{Suppressed}")]

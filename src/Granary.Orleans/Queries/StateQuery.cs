@@ -138,6 +138,11 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
             }
 
             hasMore |= hasMoved is null;
+            if (hasMore)
+            {
+                // The reads of a replica in this process never wait, so a long query would keep its grain and its thread.
+                await Task.Yield();
+            }
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using Granary.Client;
 using Granary.Orleans.Batching;
 using Granary.Orleans.Storage;
@@ -8,6 +9,8 @@ namespace Granary.Orleans.Queries;
 /// <summary>Reads many states as of one revision, and holds only a few megabytes of them at a time.</summary>
 internal sealed class StateVersions(IGranaryClient client, StoredStates states)
 {
+    private const int MaxLocalKeys = 256;
+
     private readonly StoreBatcher _batcher = StoreBatcher.Of(client);
 
     /// <summary>Returns each key's state in their order, with the content of its chunks; null if it did not exist.</summary>
@@ -17,7 +20,13 @@ internal sealed class StateVersions(IGranaryClient client, StoredStates states)
         var window = new ReadWindow();
         for (var at = 0; at < keys.Count;)
         {
-            var part = await _batcher.Get(keys.GetRange(at, Math.Min(window.Count, keys.Count - at)), token);
+            var part = ReadLocally(keys, at, revision);
+            if (part is [])
+            {
+                part = await _batcher.Get(keys.GetRange(at, Math.Min(window.Count, keys.Count - at)), token);
+                window.Adapt(part.Max(static stored => stored?.Value.Length ?? 0));
+            }
+
             foreach (var current in part)
             {
                 var key = keys[at++];
@@ -28,8 +37,13 @@ internal sealed class StateVersions(IGranaryClient client, StoredStates states)
                     ? await address.Storage.ReadAt(key, revision, token)
                     : stored;
             }
-
-            window.Adapt(part.Max(static stored => stored?.Value.Length ?? 0));
         }
+    }
+
+    private KeyValue?[] ReadLocally(List<Bytes> keys, int first, long revision)
+    {
+        var found = new KeyValue?[Math.Min(keys.Count - first, MaxLocalKeys)];
+        var count = _batcher.TryGet(CollectionsMarshal.AsSpan(keys).Slice(first, found.Length), revision, found);
+        return count == found.Length ? found : found[..count];
     }
 }

@@ -103,6 +103,10 @@ internal sealed class QueueServices
         return message;
     }
 
-    public Task<TxnResult> Write(StoreWrite write, CancellationToken cancellationToken) =>
+    public Task<WriteResult> Write(StoreWrite write, CancellationToken cancellationToken) =>
         _faults.Observe(_batcher.Write(write, cancellationToken));
+
+    /// <inheritdoc cref="StoreBatcher.Txn"/>
+    public Task<TxnResult> Txn(StoreWrite write, CancellationToken cancellationToken) =>
+        _faults.Observe(_batcher.Txn(write, cancellationToken));
 }

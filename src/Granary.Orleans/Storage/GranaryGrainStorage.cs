@@ -118,7 +118,7 @@ internal sealed class GranaryGrainStorage(
         faults.Observe(Replace(new StateKeys(key, others), etag, new StoreWrite(key, ValueBytes: 0, Op.Delete(key)), cancellationToken));
 
     /// <summary>Returns a state's key-value, with the content of its chunks if it has any.</summary>
-    public async Task<KeyValue?> Read(Bytes key, CancellationToken cancellationToken)
+    public async ValueTask<KeyValue?> Read(Bytes key, CancellationToken cancellationToken)
     {
         var stored = await _batcher.Get(key, cancellationToken);
         return stored is { Value.IsEmpty: true } ? await ReadAt(key, revision: 0, cancellationToken) : stored;

@@ -32,6 +32,7 @@ public sealed class RelayTests : WebTest
         await store.PutAsync("key", "relayed", cancellationToken: Cancellation);
         Assert.Equal("relayed", await Next());
         Assert.NotEmpty(_exchanges.Requests);
+        Assert.Equal(0, store.Txn().Calls.Local!.TryGet(["key"], start, new KeyValue?[1]));
         var health = await first.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Cancellation);
         Assert.Contains("replica does not serve", health.Entries["granary"].Description, StringComparison.Ordinal);
 

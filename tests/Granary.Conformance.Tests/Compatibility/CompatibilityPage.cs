@@ -85,7 +85,9 @@ internal static partial class CompatibilityPage
             """);
         foreach (var message in Requests.Where(static message => message.Fields.InDeclarationOrder().Count > 0))
         {
-            var fields = message.Fields.InDeclarationOrder().Select(static field => $"`{field.Name}` {CallNotes.Of(NameOf(field)).Tests}");
+            // etcd has no response to compare with for a batch of writes.
+            var fields = message.Fields.InDeclarationOrder().Where(static field => NameOf(field) != "etcdserverpb.TxnRequest.writes")
+                .Select(static field => $"`{field.Name}` {CallNotes.Of(NameOf(field)).Tests}");
             page.AppendLine(CultureInfo.InvariantCulture, $"| `{message.FullName}` | {string.Join(", ", fields)} |");
         }
 

@@ -117,12 +117,28 @@ internal sealed class Requests(Logins logins)
             txn.Compare.Add(new Compare { Key = first, Target = Compare.Types.CompareTarget.Mod, ModRevision = revision });
         }
 
+        // Half of the others go as a batch, which a member of the last release passes over.
+        var isBatch = !write.ReadsVersion && write.Value.Sum(static character => character) % 2 == 0;
+        if (isBatch && await kv.TxnAsync(BatchOf(txn), options) is { Outcomes: [var outcome] } batched)
+        {
+            return AnswerOf(batched.Header, outcome == 1);
+        }
+
         var done = await kv.TxnAsync(txn, options);
         return AnswerOf(done.Header, done.Succeeded) with
         {
             Previous = Pairs(done.Responses.Select(static response => response.ResponsePut?.PrevKv)),
             Version = write.ReadsVersion ? done.Responses[^1].ResponseRange.Kvs[0].Version : 0,
         };
+    }
+
+    private static TxnRequest BatchOf(TxnRequest txn)
+    {
+        var batch = new BatchWriter(txn.CalculateSize());
+        batch.Begin(txn.Compare.Count, txn.Success.Count);
+        txn.Compare.ToList().ForEach(batch.Add);
+        txn.Success.ToList().ForEach(batch.Add);
+        return batch.ToRequest();
     }
 
     // If the stream ends while its first request is in flight, the write fails with an arbitrary error. The next read has the real one.

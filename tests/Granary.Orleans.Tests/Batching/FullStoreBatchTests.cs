@@ -20,6 +20,7 @@ public sealed class FullStoreBatchTests
         await using var server = await Server.Start(product, Cancellation, $"--quota-backend-bytes={QuotaBytes}");
         await using var client = new GranaryClient(server.Address);
         var batcher = StoreBatcher.Of(client);
+        await batcher.Requests.Probe();
         var failures = new GranaryException?[32];
         var prefix = "";
 
@@ -44,6 +45,7 @@ public sealed class FullStoreBatchTests
         await using var server = await Server.Start(product, Cancellation, $"--quota-backend-bytes={QuotaBytes}");
         await using var client = new GranaryClient(server.Address);
         var batcher = StoreBatcher.Of(client);
+        await batcher.Requests.Probe();
         var keys = Enumerable.Range(0, 50).Select(static index => $"old/{index}").ToList();
         await Task.WhenAll(keys.Select(key => Put(batcher, key, bytes: 1)));
         Assert.NotNull(await Put(batcher, "raises the alarm", QuotaBytes));
@@ -63,6 +65,7 @@ public sealed class FullStoreBatchTests
             Product.Granary, Cancellation, $"--quota-backend-bytes={QuotaBytes}", "--auto-compaction-mode=adaptive");
         await using var client = new GranaryClient(server.Address);
         var batcher = StoreBatcher.Of(client);
+        await batcher.Requests.Probe();
         await Put(batcher, "orleans/c/directory/filler", QuotaBytes / 2);
         await Put(batcher, "orleans/c/directory/overflow", QuotaBytes / 2);
         await Eventually.Holds("the store is full", async () => await Put(batcher, "state", Bytes) is not null, Generous, Cancellation);
@@ -75,7 +78,7 @@ public sealed class FullStoreBatchTests
         Assert.All(await Task.WhenAll(pairs.Select(static pair => pair.State)), static failure => Assert.False(failure?.MayHaveHappened));
     }
 
-    private static Task<TxnResult> Delete(StoreBatcher batcher, string key) =>
+    private static Task<WriteResult> Delete(StoreBatcher batcher, string key) =>
         batcher.Write(new StoreWrite(key, ValueBytes: 0, Op.Delete(key)) { If = [When.Exists(key)] }, Cancellation);
 
     // The value cannot be compressed, and the condition makes it a nested txn in a batch.

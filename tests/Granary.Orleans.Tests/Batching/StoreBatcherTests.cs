@@ -21,6 +21,7 @@ public sealed class StoreBatcherTests(BothServers servers)
     {
         await using var client = new GranaryClient(servers.Of(product).Address);
         var batcher = StoreBatcher.Of(client);
+        await batcher.Requests.Probe();
         var prefix = servers.NewPrefix();
         await client.PutAsync($"{prefix}50", "old", cancellationToken: Cancellation);
 
@@ -50,6 +51,7 @@ public sealed class StoreBatcherTests(BothServers servers)
         await using var client = new GranaryClient(
             new GranaryClientOptions { Endpoints = { server.Address }, UserName = "app", Password = "pw" });
         var batcher = StoreBatcher.Of(client);
+        await batcher.Requests.Probe();
         Func<string, Task>[] operations = [key => Create(batcher, key), key => batcher.Get(key, Cancellation)];
 
         for (var round = 0; round < 12; round++)
@@ -196,6 +198,7 @@ public sealed class StoreBatcherTests(BothServers servers)
         await using var server = await Server.Start(product, Cancellation);
         await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { server.Address }, CallTimeout = Generous });
         var batcher = StoreBatcher.Of(client);
+        await batcher.Requests.Probe();
         var least = new long[Keys];
         var most = new long[Keys];
         var finished = 0;
@@ -247,7 +250,7 @@ public sealed class StoreBatcherTests(BothServers servers)
         }
     }
 
-    private static Task<TxnResult> Create(StoreBatcher batcher, string key) =>
+    private static Task<WriteResult> Create(StoreBatcher batcher, string key) =>
         batcher.Write(StoreWrite.Put(key, new byte[600]) with { If = [When.IsMissing(key)] }, Cancellation);
 
     private BatchQueue<int, T> Queue<T>(

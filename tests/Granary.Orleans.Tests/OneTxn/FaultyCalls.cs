@@ -21,6 +21,8 @@ internal sealed class FaultyCalls(ICalls calls) : ICalls
 
     public TimeSpan CallTimeout => calls.CallTimeout;
 
+    public bool PassesBatches => calls.PassesBatches;
+
     public static void AddTo(ISiloBuilder silo, GranaryClient store) => silo.Services
         .AddSingleton(new FaultyCalls(store.Txn().Calls))
         .AddSingleton<IGranaryClient>(static all => new GranaryClient(all.GetRequiredService<FaultyCalls>(), TimeProvider.System));

@@ -26,10 +26,13 @@ internal static class ReplacedVersions
         {
             using var view = replica.View();
             Preload(view, txn);
+            foreach (var operation in txn.Batch is { } batch ? batch.Operations : [])
+            {
+                Preload(view, operation as PutRequest);
+            }
         }
     }
 
-    // The Orleans providers send their writes as nested txns.
     private static void Preload(ReplicaView view, TxnRequest? txn)
     {
         for (var i = 0; i < txn?.Success.Count; i++)

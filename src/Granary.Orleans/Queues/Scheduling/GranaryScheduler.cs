@@ -34,7 +34,9 @@ public sealed class GranaryScheduler
         var due = DueTime.At(dueAt, id);
         var message = queues.NewMessage(stream.StreamId, [item], RequestContext.Entries.ToDictionary());
         using var span = QueueSpans.StartSend(queues.Name, stream.StreamId, count: 1);
-        await Write(queues, queues.Scheduled.ChangeOf(stream.StreamId, QueueSpans.WithTrace(message), due), cancellationToken);
+        var change = queues.Scheduled.ChangeOf(stream.StreamId, QueueSpans.WithTrace(message), due);
+        var prepared = await queues.Scheduled.Prepare(change, position: 0, cancellationToken);
+        await prepared.Complete((await queues.Write(prepared.Write, cancellationToken)).Revision);
     }
 
     /// <summary>Cancels a stream's scheduled item. Returns false if none with this ID is waiting, as when it has fallen due.</summary>
@@ -45,14 +47,9 @@ public sealed class GranaryScheduler
         ArgumentNullException.ThrowIfNull(stream);
         var queues = QueueServices.Of(stream, _services);
         var change = queues.Scheduled.ChangeOf(stream.StreamId, message: null, DueTime.Never(id));
-        return (await Write(queues, change, cancellationToken)).Results[0].Delete!.Deleted > 0;
-    }
-
-    private static async Task<TxnResult> Write(QueueServices queues, ScheduleChange change, CancellationToken cancellationToken)
-    {
         var prepared = await queues.Scheduled.Prepare(change, position: 0, cancellationToken);
-        var written = await queues.Write(prepared.Write, cancellationToken);
+        var written = await queues.Txn(prepared.Write, cancellationToken);
         await prepared.Complete(written.Revision);
-        return written;
+        return written.Results[0].Delete!.Deleted > 0;
     }
 }

@@ -104,7 +104,7 @@ internal sealed class ScheduledItems(QueueServices services, string serviceId) :
         try
         {
             var before = Op.Range(key, new RangeOptions { Revision = revision - 1 });
-            var found = await _batcher.Write(new StoreWrite(key, ValueBytes: 0, before), CancellationToken.None);
+            var found = await _batcher.Txn(new StoreWrite(key, ValueBytes: 0, before), CancellationToken.None);
             if (found.Results[0].Range!.KeyValues is [var replaced] && replaced.ModRevision != read?.ModRevision
                 && Decode(replaced)?.DueAt is { } dueAt)
             {
