@@ -41,4 +41,13 @@ app.MapPost("/failed-orders/retry", async (DeadLetters letters, CancellationToke
         await letters.RedeliverAsync(letter.Id, aborted);
     }
 });
+app.MapPost("/carts/extension/{name}", (string name, int days, GrainStates states, CancellationToken aborted) => states
+    .FindInRange<CartGrain.Cart>("cents")
+    .UpdateAsync(name, cart => new() { Order = cart.Order, ExpiresAt = cart.ExpiresAt.AddDays(days) }, cancellationToken: aborted));
+app.MapDelete("/customers/{customer}", async (string customer, IGrainFactory grains, GrainStates states, CancellationToken aborted) =>
+{
+    var options = new ClearOptions { IncludesMessages = true };
+    await states.Of<CartGrain.Cart>(grains.GetGrain<ICartGrain>(customer).GetGrainId()).ClearAsync(options, aborted);
+    await states.Of<List<Order>>(grains.GetGrain<IShippingGrain>(customer).GetGrainId()).ClearAsync(options, aborted);
+});
 app.Run();

@@ -21,6 +21,7 @@ public sealed class ShopTests : SampleTest
         var shops = await Task.WhenAll(Task.Run(factory.CreateClient), Task.Run(impatient.CreateClient));
 
         await Buy(shops[0], shops[0]);
+        await ExtendAndErase(shops[0]);
 
         Assert.Equal(HttpStatusCode.NotFound, (await shops[1].PostAsync("/carts/1/tea", content: null, Cancellation)).StatusCode);
         await FillCart(shops[1]);
@@ -100,6 +101,20 @@ public sealed class ShopTests : SampleTest
         await AwaitText(other, "/prices/tea", "\"250\"");
         Assert.Equal("[]", await other.GetStringAsync("/failed-orders", Cancellation));
         (await other.PostAsync("/failed-orders/retry", content: null, Cancellation)).EnsureSuccessStatusCode();
+    }
+
+    private static async Task ExtendAndErase(HttpClient instance)
+    {
+        await FillCart(instance);
+        foreach (var changed in (int[])[1, 0])
+        {
+            using var extension = await instance.PostAsync("/carts/extension/holidays?days=7", content: null, Cancellation);
+            Assert.Contains($"\"changed\":{changed}", await extension.Content.ReadAsStringAsync(Cancellation), StringComparison.Ordinal);
+        }
+
+        (await instance.DeleteAsync("/customers/1", Cancellation)).EnsureSuccessStatusCode();
+        Assert.Equal("[]", await instance.GetStringAsync("/carts/1", Cancellation));
+        Assert.Equal("[]", await instance.GetStringAsync("/orders/1", Cancellation));
     }
 
     private static Task AwaitText(HttpClient instance, string path, string text)

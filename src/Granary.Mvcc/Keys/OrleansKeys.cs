@@ -44,6 +44,8 @@ public static class OrleansKeys
 
     public static string Checks(string serviceId) => Of(serviceId) + "checks/";
 
+    public static string Changes(string serviceId) => Of(serviceId) + "changes/";
+
     public static string Move(string serviceId) => Of(serviceId) + "move/";
 
     /// <summary>Whether even an idle application overwrites a key: a heartbeat, a checkpoint, or an index's records or mark.</summary>

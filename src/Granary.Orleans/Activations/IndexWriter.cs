@@ -201,7 +201,7 @@ internal sealed class IndexWriter(
         return read;
     }
 
-    private static IndexedValues? TryIndex(TrackedState state)
+    public static IndexedValues? TryIndex(TrackedState state)
     {
         try
         {

@@ -79,6 +79,15 @@ internal sealed partial class UnitOfWork(UnitsOfWork silo, GrainId id, IGrainCon
         return Accept(state);
     }
 
+    /// <summary>Takes a state that a caller without a grain has just read. That saves its write a read for the indexes.</summary>
+    public void Adopt<T>(GranaryGrainStorage storage, string name, IGrainState<T> memory)
+    {
+        if (Track(storage, name, memory) is { Rules.Indexes: not [] } state && IndexWriter.TryIndex(state) is { } values)
+        {
+            state.Indexed = (state.ETag, values);
+        }
+    }
+
     public Task<bool> Store<T>(
         GranaryGrainStorage storage, string name, IGrainState<T> memory, bool isClear, StoreWrite? part,
         CancellationToken cancellationToken) => Track(storage, name, memory) is { } state

@@ -29,6 +29,9 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
     /// <summary>A put that must have the same revision. It is made once for a batch, which has only writes with the same mark.</summary>
     public WriteMark? Mark { get; init; }
 
+    /// <summary>A grain that the <see cref="RecoveryNotice"/> of the same revision must name. A batch puts one for all.</summary>
+    public WriteNotice? Notice { get; init; }
+
     /// <summary>The operations of this write if it is sent alone. Many are nested in groups, and have no results of their own.</summary>
     public Operation[] MarkedThen
     {
@@ -36,7 +39,7 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
         {
             // etcd's quota overlooks nested puts, so the first operation stays outside.
             var then = Then.Length <= GroupOperations ? Then : [Then[0], .. Then[1..].Chunk(GroupOperations).Select(Group)];
-            return Mark is null ? then : [.. then, Mark.Put];
+            return [.. then, .. SharedPuts([this])];
         }
     }
 
@@ -45,9 +48,23 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
     public int EstimatedBytes => ValueBytes + ((If.Length + Then.Length + Else.Length) * (Key.Length + BytesPerOperation));
 
     /// <summary>Whether a branch has a put, for which a full store rejects the whole txn.</summary>
-    public bool HasPut => Mark is not null || Array.Exists(Then, Puts) || Array.Exists(Else, Puts);
+    public bool HasPut => Mark is not null || Notice is not null || Array.Exists(Then, Puts) || Array.Exists(Else, Puts);
 
     public static StoreWrite Put(Bytes key, Bytes value) => new(key, value.Length, Op.Put(key, value));
+
+    /// <summary>Returns the mark and the notices of some writes.</summary>
+    public static Operation[] SharedPuts(IReadOnlyList<StoreWrite> writes)
+    {
+        Operation[] mark = writes[0].Mark is { } shared ? [shared.Put] : [];
+        if (writes.All(static write => write.Notice is null))
+        {
+            return mark;
+        }
+
+        var notices = writes.Select(static write => write.Notice).OfType<WriteNotice>()
+            .GroupBy(static one => one.Key, static one => one.Grain);
+        return [.. mark, .. notices.Select(static grains => Op.Put(grains.Key, RecoveryNotice.ValueOfUpdate(grains)))];
+    }
 
     /// <summary>Returns null if all parts are.</summary>
     public static StoreWrite? Combine(params ReadOnlySpan<StoreWrite?> parts)
@@ -69,6 +86,7 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
         Then = [.. Then, .. part.Then],
         Claims = [.. Claims, .. part.Claims],
         Mark = Mark ?? part.Mark,
+        Notice = Notice ?? part.Notice,
     };
 
     private static Operation Group(Operation[] operations) => Op.Txn([], operations, []);
@@ -78,6 +96,10 @@ internal sealed record StoreWrite(Bytes Key, int ValueBytes, params Operation[] 
     private static bool Puts(RequestOp request) =>
         request.RequestPut is not null || (request.RequestTxn is { } txn && (txn.Success.Any(Puts) || txn.Failure.Any(Puts)));
 }
+
+/// <param name="Key">The key of the service's notices.</param>
+/// <param name="Grain">The ID of the grain.</param>
+internal sealed record WriteNotice(Bytes Key, string Grain);
 
 /// <summary>A put that says something about all other writes of its revision.</summary>
 internal sealed class WriteMark(Bytes key, Bytes value)

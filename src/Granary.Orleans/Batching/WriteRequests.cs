@@ -47,11 +47,7 @@ internal sealed class WriteRequests(ICalls calls)
         }
 
         List<TxnRequest> parts = [.. writes.Select(static write => Op.Txn(write.If, write.Then, write.Else).Request.RequestTxn)];
-        if (writes[0].Mark is { } mark)
-        {
-            parts.Add(new TxnRequest { Success = { mark.Put.Request } });
-        }
-
+        parts.AddRange(StoreWrite.SharedPuts(writes).Select(static put => new TxnRequest { Success = { put.Request } }));
         var written = await new Txn(calls, WriteBatch.Nest(parts)).CommitAsync(cancellationToken).ConfigureAwait(false);
         return written.Results.Take(writes.Count)
             .Select(part => new TxnResult(written.Revision, part.Txn?.HasSucceeded ?? true, part.Txn?.Results ?? [part]));
@@ -66,17 +62,18 @@ internal sealed class WriteRequests(ICalls calls)
         return _takesBatches = response is { Outcomes.IsEmpty: false };
     }
 
-    /// <summary>The mark of a lone write depends on its conditions. That of several is a write of its own.</summary>
+    /// <summary>The shared puts of a lone write depend on its conditions. Those of several are a write of their own.</summary>
     public static TxnRequest Encode(IReadOnlyList<StoreWrite> writes)
     {
-        var mark = writes[0].Mark?.Put.Request;
-        var isMarkInside = mark is not null && writes.Count == 1;
-        var size = mark is null ? 0 : BatchFormat.WriteHeadBytes + BatchWriter.SizeOf(mark);
-        var writer = new BatchWriter(size + writes.Sum(SizeOf));
-        for (var i = 0; i < writes.Count; i++)
+        if (StoreWrite.SharedPuts(writes) is [_, ..] shared)
         {
-            var write = writes[i];
-            writer.Begin(write.If.Length, write.Then.Length + (isMarkInside ? 1 : 0));
+            writes = writes is [var only] ? [only with { Then = [.. only.Then, .. shared] }] : [.. writes, new(default, 0, shared)];
+        }
+
+        var writer = new BatchWriter(writes.Sum(SizeOf));
+        foreach (var write in writes)
+        {
+            writer.Begin(write.If.Length, write.Then.Length);
             foreach (var condition in write.If)
             {
                 writer.Add(condition.Compare);
@@ -86,16 +83,6 @@ internal sealed class WriteRequests(ICalls calls)
             {
                 writer.Add(operation.Request);
             }
-        }
-
-        if (mark is not null)
-        {
-            if (!isMarkInside)
-            {
-                writer.Begin(conditions: 0, operations: 1);
-            }
-
-            writer.Add(mark);
         }
 
         return writer.ToRequest();

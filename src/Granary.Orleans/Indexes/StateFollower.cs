@@ -225,7 +225,7 @@ internal sealed partial class StateFollower(
             for (; end < events.Count && events[end].Revision == events[first].Revision; end++)
             {
                 mark = events[end].Key == keys.Mark ? ContentOf(events[end].Value) : mark;
-                isRecovery |= events[end].Key == keys.Recoveries;
+                isRecovery |= events[end].Key == keys.Recoveries && !RecoveryNotice.IsOfUpdate(events[end].Value.Span);
             }
 
             var unmarked = _indexes;

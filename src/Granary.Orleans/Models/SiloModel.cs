@@ -169,11 +169,23 @@ internal sealed class SiloModel
             new(items),
             TypeKeys.Closure(items.Values, _items.Records))
         {
+            KeyKind = KeyKindOf(grain.Class),
             HasReminders = grain.Class.IsAssignableTo(typeof(IRemindable)),
             HasStateFactory = grain.HasStateFactory,
         };
 
         static bool IsOfApplication(Type type) => !TypeOrigin.IsFramework(type) && type.Assembly != typeof(SiloModel).Assembly;
+    }
+
+    // A class with interfaces of several kinds can have keys of each.
+    private static string? KeyKindOf(Type grainClass)
+    {
+        var isText = Has(typeof(IGrainWithStringKey));
+        var isInteger = Has(typeof(IGrainWithIntegerKey)) || Has(typeof(IGrainWithIntegerCompoundKey));
+        var isGuid = Has(typeof(IGrainWithGuidKey)) || Has(typeof(IGrainWithGuidCompoundKey));
+        return isText || isInteger == isGuid ? null : isInteger ? KeyKinds.Integer : KeyKinds.Guid;
+
+        bool Has(Type kind) => grainClass.IsAssignableTo(kind);
     }
 
     private StateRecord Describe(DeclaredState state)

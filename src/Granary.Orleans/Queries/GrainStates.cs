@@ -3,6 +3,7 @@ using Granary.Orleans.Indexes;
 using Granary.Orleans.Queries;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Orleans.Runtime;
 
 namespace Granary.Orleans;
 
@@ -24,7 +25,17 @@ public class GrainStates
         ArgumentNullException.ThrowIfNull(grainClass);
         ArgumentNullException.ThrowIfNull(keyPrefix);
         var (source, range) = _catalog.List<TState>(grainClass, keyPrefix, stateName);
-        return new StateQuery<TState>(source, range);
+        return new StateQuery<TState>(_catalog, source, range);
+    }
+
+    /// <summary>Selects the state of exactly one grain, if it has one. A prefix would also match longer keys.</summary>
+    /// <param name="grain">The grain's <c>GetGrainId()</c>.</param>
+    /// <param name="stateName">Chooses among several states of the type.</param>
+    /// <exception cref="ArgumentException">The grain's class does not declare exactly one such state.</exception>
+    public StateQuery<TState> Of<TState>(GrainId grain, string? stateName = null)
+    {
+        var (source, range) = _catalog.Of<TState>(grain, stateName);
+        return new StateQuery<TState>(_catalog, source, range);
     }
 
     /// <summary>Finds the states that have a value in an index. For a compound index, it may have only the leading items.</summary>
@@ -76,6 +87,13 @@ public class GrainStates
         return _catalog.Drop(typeof(TState), index, cancellationToken);
     }
 
+    /// <summary>Deletes what the store knows of an update, whose name then starts a new one. Returns false if there is none.</summary>
+    public Task<bool> ForgetUpdateAsync(string name, CancellationToken cancellationToken = default)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        return _catalog.Changes.Forget(name, cancellationToken);
+    }
+
     internal static void AddTo(IServiceCollection services)
     {
         services.TryAddSingleton<IndexKeys>();
@@ -83,7 +101,8 @@ public class GrainStates
         services.TryAddSingleton(static provider => new GrainStates(new StoredCatalog(provider)));
     }
 
-    private StateQuery<TState> Query<TState>(StateIndex index, IndexRange range) => new(_catalog.Find<TState>(index, range), range.Keys);
+    private StateQuery<TState> Query<TState>(StateIndex index, IndexRange range) =>
+        new(_catalog, _catalog.Find<TState>(index, range), range.Keys);
 
     private StateIndex IndexOf<TState>(string name) =>
         _catalog.Indexes.FirstOrDefault(index => index.StateType == typeof(TState) && index.Name == name)

@@ -1,5 +1,6 @@
 using Granary.Client;
 using Granary.Orleans.Indexes;
+using Orleans.Runtime;
 
 namespace Granary.Orleans.Queries;
 
@@ -8,8 +9,13 @@ internal interface IStateCatalog
 {
     IEnumerable<StateIndex> Indexes { get; }
 
+    IStateChanges Changes { get; }
+
     /// <exception cref="ArgumentException">The class does not declare exactly one such state.</exception>
     (IStateSource<TState> Source, KeyRange Range) List<TState>(Type grainClass, string keyPrefix, string? stateName);
+
+    /// <inheritdoc cref="List" path="/exception"/>
+    (IStateSource<TState> Source, KeyRange Range) Of<TState>(GrainId grain, string? stateName);
 
     IStateSource<TState> Find<TState>(StateIndex index, IndexRange range);
 

@@ -5,6 +5,9 @@ namespace Granary.Orleans.Queries;
 /// <summary>Has the results of queries in the order of some keys.</summary>
 internal interface IStateSource<TState>
 {
+    /// <summary>Null if the states are not in a store.</summary>
+    IStateSelection? Selection => null;
+
     /// <summary>Reads the first keys of a range at one revision, and returns each with its result, or with null if it has none.</summary>
     /// <exception cref="CompactedException">A compaction has overtaken the read, which may continue after the last key.</exception>
     IAsyncEnumerable<SourceItem<TState>> Read(KeyRange range, SourceRead read, CancellationToken cancellationToken);

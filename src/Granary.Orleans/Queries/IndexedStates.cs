@@ -8,13 +8,16 @@ namespace Granary.Orleans.Queries;
 
 /// <summary>What the queries of all indexes use.</summary>
 internal sealed record IndexSources(
-    IGranaryClient Client, IndexKeys Keys, IndexReader Reader, StoredStates States, StateContents Contents, StateVersions Versions);
+    IGranaryClient Client, IndexKeys Keys, IndexReader Reader, StoredStates States, StateContents Contents, StateVersions Versions,
+    CoveredStates Covered);
 
 /// <summary>Reads the entries of an index. Without the results' states, it reads only those of suspect entries.</summary>
 /// <remarks>Its ranges start below the folder of the index's definition.</remarks>
 internal sealed class IndexedStates<TState>(IndexSources sources, StateIndex index, IndexRange query) : IStateSource<TState>
 {
     private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+
+    public IStateSelection Selection => new IndexSelection(sources, index, query);
 
     public async IAsyncEnumerable<SourceItem<TState>> Read(
         KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)

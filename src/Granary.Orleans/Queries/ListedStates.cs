@@ -6,9 +6,34 @@ namespace Granary.Orleans.Queries;
 
 /// <summary>Reads the keys of the states themselves.</summary>
 internal sealed class ListedStates<TState>(
-    IGranaryClient client, StoredStates states, StateVersions versions, string storage, string keyPrefix) : IStateSource<TState>
+    IGranaryClient client, StoredStates states, StateVersions versions, string storage, string keyPrefix)
+    : IStateSource<TState>, IStateSelection
 {
     private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+    private static readonly RangeOptions Page = new() { Limit = 2000, KeysOnly = true, OmitsCount = true };
+
+    public IStateSelection Selection => this;
+
+    public string Identity => "list";
+
+    public async IAsyncEnumerable<Bytes> Candidates(KeyRange range, Bytes after, [EnumeratorCancellation] CancellationToken token)
+    {
+        await RequireAllStates(token);
+        var start = after < range.Key ? range.Key : after.Successor();
+        for (var hasMore = true; hasMore && start < range.End;)
+        {
+            var page = await client.RangeAsync(KeyRange.Between(start, range.End), Page, token);
+            foreach (var listed in page.KeyValues.Where(listed => AddressOf(listed.Key) is not null))
+            {
+                yield return listed.Key;
+            }
+
+            hasMore = page.HasMore;
+            start = hasMore ? page.KeyValues[^1].Key.Successor() : start;
+        }
+    }
+
+    public bool Matches(KeyRange range, Bytes key, object? stored) => true;
 
     public async IAsyncEnumerable<SourceItem<TState>> Read(
         KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)
@@ -37,7 +62,8 @@ internal sealed class ListedStates<TState>(
             .Then(Op.Range(range, CountOnly), Op.Range(states.ChunksOf(storage), CountOnly), Op.Range(shorter, CountOnly))
             .CommitAsync(cancellationToken);
         var (keys, chunks, shorterStates) = (read.Results[0].Range!.Count, read.Results[1].Range!.Count, read.Results[2].Range!.Count);
-        return chunks > 0 ? null : keys - (shorter.StartsWith(prefix, StringComparison.Ordinal) ? shorterStates : 0);
+        var isOfOne = range.End == range.Key.Successor();
+        return chunks > 0 ? null : keys - (!isOfOne && shorter.StartsWith(prefix, StringComparison.Ordinal) ? shorterStates : 0);
     }
 
     private async ValueTask RequireAllStates(CancellationToken cancellationToken)

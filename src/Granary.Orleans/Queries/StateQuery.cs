@@ -19,13 +19,18 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
     private const int FirstKeysPerRead = 100;
     private const int MaxKeysPerRead = 5000;
 
+    private const int MaxNameLength = 256;
+
+    private readonly IStateCatalog _catalog;
     private readonly IStateSource<TState> _source;
     private readonly KeyRange _range;
     private readonly bool _withStates;
     private readonly bool _isDescending;
 
-    internal StateQuery(IStateSource<TState> source, KeyRange range, bool withStates = true, bool isDescending = false)
+    internal StateQuery(
+        IStateCatalog catalog, IStateSource<TState> source, KeyRange range, bool withStates = true, bool isDescending = false)
     {
+        _catalog = catalog;
         _source = source;
         _range = range;
         _withStates = withStates;
@@ -36,10 +41,10 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
     private int CommonLength => _range.Key.Span.CommonPrefixLength(_range.End.Span);
 
     /// <summary>Returns the same query without the states, which it then does not read.</summary>
-    public StateQuery<TState> WithoutStates() => new(_source, _range, withStates: false, _isDescending);
+    public StateQuery<TState> WithoutStates() => new(_catalog, _source, _range, withStates: false, _isDescending);
 
     /// <summary>Returns the same query in descending order.</summary>
-    public StateQuery<TState> Descending() => new(_source, _range, _withStates, isDescending: true);
+    public StateQuery<TState> Descending() => new(_catalog, _source, _range, _withStates, isDescending: true);
 
     /// <summary>Counts the results, without reading their states.</summary>
     /// <exception cref="IndexNotReadyException">The query's index may be incomplete.</exception>
@@ -50,7 +55,7 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
             try
             {
                 return await _source.Count(_range, cancellationToken)
-                    ?? await new StateQuery<TState>(_source, _range, withStates: false).LongCountAsync(cancellationToken);
+                    ?? await new StateQuery<TState>(_catalog, _source, _range, withStates: false).LongCountAsync(cancellationToken);
             }
             catch (CompactedException)
             {
@@ -82,6 +87,31 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
         return new StatePage<TState>(items, NextToken: null);
     }
 
+    /// <summary>Replaces each result's state once, also if the call is interrupted and then repeated with the same name.</summary>
+    /// <remarks>After its end, the name changes only states that have failed, until <see cref="GrainStates.ForgetUpdateAsync"/>.</remarks>
+    /// <param name="name">Up to 256 characters that identify this update among those of the service.</param>
+    /// <param name="update">Returns the new state, and may change its argument. It runs concurrently, and again after a conflict.</param>
+    /// <param name="options">Null for the defaults.</param>
+    /// <param name="cancellationToken">A token that interrupts the update.</param>
+    /// <exception cref="ArgumentException">The name is not valid, or belongs to another query.</exception>
+    /// <exception cref="IndexNotReadyException">An index may be incomplete. Call it again later.</exception>
+    /// <exception cref="GranaryException">The store has failed. Call it again later.</exception>
+    public Task<ChangeResult<TState>> UpdateAsync(
+        string name, Func<TState, TState> update, ChangeOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(name.Length, MaxNameLength, nameof(name));
+        ArgumentNullException.ThrowIfNull(update);
+        return Change(new StateChange<TState>(_source, _range, options ?? new()) { Name = name, Update = update }, cancellationToken);
+    }
+
+    /// <summary>Clears each result's state. If the call is interrupted, the next one does the rest.</summary>
+    /// <exception cref="IndexNotReadyException">An index may be incomplete. Call it again later.</exception>
+    /// <exception cref="GranaryException">The store has failed. Call it again later.</exception>
+    /// <exception cref="InvalidOperationException">The silo has a move from another provider.</exception>
+    public Task<ChangeResult<TState>> ClearAsync(ClearOptions? options = null, CancellationToken cancellationToken = default) =>
+        Change(new StateChange<TState>(_source, _range, options ?? new()), cancellationToken);
+
     /// <inheritdoc/>
     /// <exception cref="IndexNotReadyException">The query's index may be incomplete.</exception>
     public async IAsyncEnumerator<FoundState<TState>> GetAsyncEnumerator(CancellationToken cancellationToken = default)
@@ -106,6 +136,12 @@ public sealed class StateQuery<TState> : IAsyncEnumerable<FoundState<TState>>
         {
             return null;
         }
+    }
+
+    private Task<ChangeResult<TState>> Change(StateChange<TState> change, CancellationToken cancellationToken)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(change.Options.MaxPerSecond, nameof(ChangeOptions.MaxPerSecond));
+        return _catalog.Changes.Run(change, cancellationToken);
     }
 
     private Bytes ParseToken(string token)

@@ -14,32 +14,21 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
 {
     public IEnumerable<StateIndex> Indexes { get; } = services.GetServices<StateIndex>();
 
+    public IStateChanges Changes => services.GetRequiredService<IStateChanges>();
+
     private IGranaryClient Client => field ??= services.GetRequiredService<IGranaryClient>();
 
     // Only a silo with indexes has them.
     private IndexSources Sources => field ??= services.GetRequiredService<IndexSources>();
 
-    public (IStateSource<TState> Source, KeyRange Range) List<TState>(Type grainClass, string keyPrefix, string? stateName)
+    public (IStateSource<TState> Source, KeyRange Range) List<TState>(Type grainClass, string keyPrefix, string? stateName) =>
+        List<TState>(services.GetRequiredService<GrainTypeResolver>().GetGrainType(grainClass), grainClass.Name, keyPrefix, stateName);
+
+    public (IStateSource<TState> Source, KeyRange Range) Of<TState>(GrainId grain, string? stateName)
     {
-        var type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grainClass);
-        var models = services.GetRequiredService<GrainModels>();
-        var declared = models.StatesOf(GrainId.Create(type, "any"));
-        if (Array.FindAll(declared, one => one.Type == typeof(TState) && one.Name == (stateName ?? one.Name)) is not [var state])
-        {
-            var all = string.Join(", ", declared.Select(static one => $"{one.Type.Name} '{one.Name}'").DefaultIfEmpty("none"));
-            throw new ArgumentException(
-                $"Name a grain class and exactly one of its states, by type and by {nameof(stateName)}. {grainClass.Name} has: {all}.");
-        }
-
-        if (!models.IsInGranary(state.Storage))
-        {
-            throw new ArgumentException($"The state of {grainClass.Name} is in the storage '{state.Storage}', which is not Granary's.");
-        }
-
-        var states = services.GetRequiredService<StoredStates>();
-        var storage = models.StoredNameOf(state.Storage);
-        var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), storage, keyPrefix);
-        return (Unexpired(source), KeyRange.Prefix(states.FolderOf(storage, state.Name, type) + keyPrefix));
+        var (source, range) = List<TState>(grain.Type, $"{grain.Type}", grain.Key.ToString(), stateName);
+        var state = range.Key.With(StoredStates.Suffix);
+        return (source, KeyRange.Between(state, state.Successor()));
     }
 
     public IStateSource<TState> Find<TState>(StateIndex index, IndexRange range) =>
@@ -54,6 +43,28 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
         var definitions = KeyRange.Prefix(keys.AllDefinitions(stateType, index));
         var claims = KeyRange.Prefix(keys.AllClaims(stateType, index));
         return Client.Txn().Then(Op.Delete(definitions), Op.Delete(claims)).CommitAsync(cancellationToken);
+    }
+
+    private (IStateSource<TState> Source, KeyRange Range) List<TState>(GrainType type, string label, string keyPrefix, string? stateName)
+    {
+        var models = services.GetRequiredService<GrainModels>();
+        var declared = models.StatesOf(GrainId.Create(type, "any"));
+        if (Array.FindAll(declared, one => one.Type == typeof(TState) && one.Name == (stateName ?? one.Name)) is not [var state])
+        {
+            var all = string.Join(", ", declared.Select(static one => $"{one.Type.Name} '{one.Name}'").DefaultIfEmpty("none"));
+            throw new ArgumentException(
+                $"Name a grain class and exactly one of its states, by type and by {nameof(stateName)}. {label} has: {all}.");
+        }
+
+        if (!models.IsInGranary(state.Storage))
+        {
+            throw new ArgumentException($"The state of {label} is in the storage '{state.Storage}', which is not Granary's.");
+        }
+
+        var states = services.GetRequiredService<StoredStates>();
+        var storage = models.StoredNameOf(state.Storage);
+        var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), storage, keyPrefix);
+        return (Unexpired(source), KeyRange.Prefix(states.FolderOf(storage, state.Name, type) + keyPrefix));
     }
 
     private IStateSource<TState> Unexpired<TState>(IStateSource<TState> source) =>

@@ -10,6 +10,9 @@ internal sealed class UnexpiredStates<TState>(IStateSource<TState> source, Expir
 {
     private const int ConcurrentReads = 64;
 
+    /// <summary>A change looks at each state's expiry itself.</summary>
+    public IStateSelection? Selection => source.Selection;
+
     public async IAsyncEnumerable<SourceItem<TState>> Read(
         KeyRange range, SourceRead read, [EnumeratorCancellation] CancellationToken token)
     {

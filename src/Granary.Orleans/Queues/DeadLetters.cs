@@ -11,8 +11,6 @@ namespace Granary.Orleans;
 /// </summary>
 public sealed class DeadLetters
 {
-    private static readonly RangeOptions Page = new() { Limit = 100 };
-
     private readonly QueueServices _services;
 
     internal DeadLetters(QueueServices services) => _services = services;
@@ -20,18 +18,11 @@ public sealed class DeadLetters
     /// <summary>Lists the letters in the order in which their items were published.</summary>
     public async IAsyncEnumerable<DeadLetter> ListAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        // Each page is current, so a compaction during a slow enumeration does not end it.
         var prefix = _services.Keys.DeadLetters;
-        var rest = KeyRange.Prefix(prefix);
-        while (await _services.Client.RangeAsync(rest, Page, cancellationToken) is { KeyValues: [.., var last] letters })
+        await foreach (var letter in _services.Client.ReadCurrent(KeyRange.Prefix(prefix), cancellationToken))
         {
-            foreach (var letter in letters)
-            {
-                var stored = _services.Serializer.Deserialize<StoredEntry>(letter.Value.Span)!;
-                yield return new DeadLetter(letter.Key.ToString()[prefix.Length..], stored, _services.Serializer);
-            }
-
-            rest = KeyRange.Between($"{last.Key}\0", rest.End);
+            var stored = _services.Serializer.Deserialize<StoredEntry>(letter.Value.Span)!;
+            yield return new DeadLetter(letter.Key.ToString()[prefix.Length..], stored, _services.Serializer);
         }
     }
 

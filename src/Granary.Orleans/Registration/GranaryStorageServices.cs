@@ -1,5 +1,6 @@
 using Granary.Grains.Serialization;
 using Granary.Orleans.Activations;
+using Granary.Orleans.Changes;
 using Granary.Orleans.Models;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
@@ -22,6 +23,7 @@ internal static class GranaryStorageServices
         RecoveryWatch.AddTo(services);
         UnitsOfWork.AddTo(services);
         services.TryAddSingleton<StoredStates>();
+        StateChanges.AddTo(services);
         ModelCheck.AddTo(services);
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IConfigurationValidator, StateTypeCheck>());
     }

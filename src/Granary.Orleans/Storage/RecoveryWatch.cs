@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Platform;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -10,7 +11,7 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Storage;
 
-/// <summary>Deactivates this silo's grains whose state a recovery has replaced, so that their next call reads it again.</summary>
+/// <summary>Deactivates this silo's grains whose state a recovery, a correction or an update has replaced.</summary>
 /// <remarks>
 /// Orleans lists an activation before it reads its state, and the <see cref="RecoveryNotice"/> is committed with the new state. So every
 /// activation that has read the replaced state is listed when the notice arrives. Its ETag keeps it from saving at its deactivation.
@@ -24,21 +25,29 @@ internal sealed partial class RecoveryWatch(
 
     private readonly string _key = OrleansKeys.Storage(cluster.Value.ServiceId) + RecoveryNotice.Name;
 
+    // An update may replace a million states.
+    private readonly MessageThrottle _reports = new(TimeProvider.System, TimeSpan.FromSeconds(1));
+
     // That of the first read; null if it has succeeded.
     private readonly TaskCompletionSource<Exception?> _firstFailure = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The version of the last notice; 0 while there is none, and null before the first read.
     private long? _version;
 
+    /// <summary>The revision of the last notice that this silo has acted on.</summary>
+    public long Revision { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
     public static void AddTo(IServiceCollection services)
     {
         StoreResets.AddTo(services);
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, RecoveryWatch>());
+        services.TryAddSingleton<RecoveryWatch>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, RecoveryWatch>(
+            static silo => silo.GetRequiredService<RecoveryWatch>()));
     }
 
     public override void Participate(ISiloLifecycle lifecycle) => StartStep.WatchRecoveries.Run(lifecycle, Start, End);
 
-    [LoggerMessage(1, LogLevel.Information, "Deactivating {Grain}, because a recovery has replaced its state")]
+    [LoggerMessage(1, LogLevel.Information, "Deactivating {Grain}, because its state has been replaced")]
     private static partial void LogDeactivating(ILogger logger, GrainId grain);
 
     [LoggerMessage(2, LogLevel.Warning, "Deactivating all grains, because this silo has missed which states a recovery has replaced")]
@@ -83,11 +92,13 @@ internal sealed partial class RecoveryWatch(
         var current = await epoch.Read(client, _key, options: null, cancellationToken);
         _firstFailure.TrySetResult(null);
         Apply(current.KeyValues.SingleOrDefault());
+        Revision = current.Revision;
         await foreach (var update in epoch.Watch(client, _key, current.Revision, excludesDeletions: false, cancellationToken))
         {
             foreach (var change in update.Events)
             {
                 Apply(change.IsDeletion ? null : change.KeyValue);
+                Revision = change.Revision;
             }
         }
     }
@@ -114,7 +125,11 @@ internal sealed partial class RecoveryWatch(
         {
             if (GrainId.TryParse(id, out var grain) && find(grain) is { } activation and not ISystemTarget)
             {
-                LogDeactivating(logger, grain);
+                if (_reports.TryPass())
+                {
+                    LogDeactivating(logger, grain);
+                }
+
                 activation.Deactivate(Reason);
             }
         }

@@ -53,13 +53,17 @@ public sealed class TestGrainStates : GrainStates
 
     private sealed record Stored(Type Class, GrainId Grain, string Name, object State);
 
-    private sealed class Catalog : IStateCatalog
+    private sealed class Catalog : IStateCatalog, IStateChanges
     {
+        private readonly HashSet<string> _updates = [];
+
         public List<StateIndex> Declared { get; } = [];
 
         public List<Stored> States { get; } = [];
 
         public IEnumerable<StateIndex> Indexes => Declared;
+
+        public IStateChanges Changes => this;
 
         public (IStateSource<TState> Source, KeyRange Range) List<TState>(Type grainClass, string keyPrefix, string? stateName)
         {
@@ -70,8 +74,11 @@ public sealed class TestGrainStates : GrainStates
 
             var listed = States.Where(one => one.Class == grainClass && one.State is TState && one.Name == (stateName ?? one.Name))
                 .Where(one => one.Grain.Key.ToString().StartsWith(keyPrefix, StringComparison.Ordinal));
-            return (new Source<TState>(listed.Select(static one => ((Bytes)$"/{one.Grain.Key}/{one.Name}", one))), KeyRange.Prefix("/"));
+            return SourceOf<TState>(listed);
         }
+
+        public (IStateSource<TState> Source, KeyRange Range) Of<TState>(GrainId grain, string? stateName) =>
+            SourceOf<TState>(States.Where(one => one.Grain == grain && one.State is TState && one.Name == (stateName ?? one.Name)));
 
         public IStateSource<TState> Find<TState>(StateIndex index, IndexRange range) => new Source<TState>(States.SelectMany(one =>
         {
@@ -85,6 +92,28 @@ public sealed class TestGrainStates : GrainStates
 
         // The entries are computed for each query.
         public Task Drop(Type stateType, string index, CancellationToken cancellationToken) => Task.CompletedTask;
+
+        // The states are the test's own objects, which a dry run of a function could change.
+        public async Task<ChangeResult<TState>> Run<TState>(StateChange<TState> change, CancellationToken cancellationToken)
+        {
+            if (change.Options.IsDryRun)
+            {
+                throw new NotSupportedException("TestGrainStates has no dry run. Test it with a silo.");
+            }
+
+            var read = change.Source.Read(change.Range, new SourceRead(int.MaxValue, WithStates: true, false), cancellationToken);
+            var found = await read.Select(static item => (item.Found!.GrainId, item.Found.StateName)).ToListAsync(cancellationToken);
+            var isNew = change.Name is null || _updates.Add(change.Name);
+            var changed = States.FindAll(one => isNew && found.Contains((one.Grain, one.Name)));
+            States.RemoveAll(changed.Contains);
+            States.AddRange(change.Update is { } update ? changed.Select(one => one with { State = update((TState)one.State)! }) : []);
+            return new ChangeResult<TState>(new ChangeCounts(changed.Count, Unchanged: 0, Failed: 0), Failures: [], Samples: []);
+        }
+
+        public Task<bool> Forget(string name, CancellationToken cancellationToken) => Task.FromResult(_updates.Remove(name));
+
+        private static (IStateSource<TState>, KeyRange) SourceOf<TState>(IEnumerable<Stored> listed) =>
+            (new Source<TState>(listed.Select(static one => ((Bytes)$"/{one.Grain.Key}/{one.Name}", one))), KeyRange.Prefix("/"));
     }
 
     private sealed class Source<TState>(IEnumerable<(Bytes Key, Stored Stored)> entries) : IStateSource<TState>

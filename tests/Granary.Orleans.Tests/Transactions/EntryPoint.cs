@@ -23,6 +23,12 @@ internal static class EntryPoint
             return 0;
         }
 
+        if (args is ["changes", .. var changes])
+        {
+            await OneTxn.WorkerSilo.Run(changes, Changes.KilledChangeTests.Configure);
+            return 0;
+        }
+
         if (args is ["sales", .. var sales])
         {
             await OneTxn.WorkerSilo.Run(sales, Activations.ActivationModelTests.Configure);

@@ -1,6 +1,7 @@
 using Granary.Client;
 using Granary.Orleans.Queues;
 using Granary.Orleans.Queues.Scheduling;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Runtime;
 using Orleans.Streams;
 
@@ -38,6 +39,32 @@ public sealed class GranaryScheduler
         var prepared = await queues.Scheduled.Prepare(change, position: 0, cancellationToken);
         await prepared.Complete((await queues.Write(prepared.Write, cancellationToken)).Revision);
     }
+
+    /// <summary>Lists the waiting items of some streams, in no order. It reads all items of the provider.</summary>
+    /// <param name="streamNamespace">The namespace of the streams; null for all.</param>
+    /// <param name="keyPrefix">What their keys start with.</param>
+    /// <param name="provider">The name of the queue provider.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <exception cref="ArgumentException">There is no such provider.</exception>
+    public IAsyncEnumerable<ScheduledItem> ListAsync(
+        string? streamNamespace = null, string keyPrefix = "", string provider = GranaryQueueStreams.ProviderName,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(keyPrefix);
+        var queues = _services.GetKeyedService<QueueServices>(provider)
+            ?? throw new ArgumentException($"'{provider}' is no provider of Granary's queues.", nameof(provider));
+        return queues.Scheduled.ReadAll(cancellationToken)
+            .Where(item => streamNamespace is null || (item.Entry.Stream.GetNamespace() ?? "") == streamNamespace)
+            .Where(item => item.Entry.Stream.GetKeyAsString().StartsWith(keyPrefix, StringComparison.Ordinal))
+            .Select(item => new ScheduledItem(item.Stored.Key, item.Entry, queues.Serializer));
+    }
+
+    /// <summary>Counts the items that <see cref="ListAsync"/> returns.</summary>
+    /// <inheritdoc cref="ListAsync"/>
+    public Task<long> CountAsync(
+        string? streamNamespace = null, string keyPrefix = "", string provider = GranaryQueueStreams.ProviderName,
+        CancellationToken cancellationToken = default) =>
+        ListAsync(streamNamespace, keyPrefix, provider, cancellationToken).LongCountAsync(cancellationToken).AsTask();
 
     /// <summary>Cancels a stream's scheduled item. Returns false if none with this ID is waiting, as when it has fallen due.</summary>
     /// <exception cref="ArgumentException">The stream is not a queue stream of Granary, or the ID is empty or too long.</exception>

@@ -65,6 +65,18 @@ internal sealed class ScheduledItems(QueueServices services, string serviceId) :
         return new ScheduleWrite(write, revision => change.MayReplace ? Complete(change.Key, replaced, revision) : Task.CompletedTask);
     }
 
+    /// <summary>Returns the items of each stream together, with the streams in no order.</summary>
+    public IAsyncEnumerable<(KeyValue Stored, StoredEntry Entry)> ReadAll(CancellationToken cancellationToken) =>
+        services.Client.ReadCurrent(KeyRange.Prefix(_items), cancellationToken).Select(stored => (stored, Decode(stored)!));
+
+    /// <summary>Deletes an item unless it has been replaced.</summary>
+    public Task Delete(KeyValue stored, StoredEntry entry, CancellationToken cancellationToken)
+    {
+        var time = TimeKey(stored.Key.ToString(), entry.DueAt!.Value);
+        var deletion = new StoreWrite(stored.Key, ValueBytes: 0, Op.Delete(stored.Key), Op.Delete(time)) { Claims = [stored.Key] };
+        return services.Write(deletion with { If = [When.ModRevision(stored.Key) == stored.ModRevision] }, cancellationToken);
+    }
+
     public Bytes GroupOf(Bytes key) => key.Memory[..Math.Max(Prefix.Length, key.Span.LastIndexOf((byte)'/'))];
 
     public Task Take(IReadOnlyList<KeyValue> keys, CancellationToken cancellationToken)

@@ -92,6 +92,13 @@ internal sealed class PubSubRecords
     public Task RemoveSubscription(StreamId stream, Guid subscription) =>
         _explicit.UnregisterConsumer(GuidId.GetGuidId(subscription), Qualify(stream), CancellationToken.None);
 
+    /// <summary>Returns the subscriptions that a stream's grain has stored.</summary>
+    public async Task<List<(StreamId Stream, Guid Subscription, GrainId Subscriber)>> ConsumersOf(GrainId grain)
+    {
+        var consumers = ItemsOf(await _read(_storage, grain), "Consumers").Cast<PubSubSubscriptionState>();
+        return [.. consumers.Select(static one => (one.Stream.StreamId, one.SubscriptionId.Guid, one.Consumer))];
+    }
+
     /// <summary>Returns the pulling agents of earlier releases that a stream's grain has stored.</summary>
     public async Task<List<(QualifiedStreamId Stream, GrainId Producer)>> ProducersOf(GrainId grain)
     {

@@ -29,6 +29,9 @@ internal sealed record ClassRecord(
     string GrainType, string Class, string[] Interfaces, string[] Namespaces, StateRecord[] States,
     Dictionary<string, TypeRecord> Types, Dictionary<string, string> Items, Dictionary<string, TypeRecord> ItemTypes)
 {
+    /// <summary>One of <see cref="KeyKinds"/>; null for a string. A grain's ID has a number or a Guid in hexadecimal form.</summary>
+    public string? KeyKind { get; init; }
+
     public bool HasReminders { get; init; }
 
     /// <summary>Whether it can have states that it does not declare.</summary>
@@ -109,6 +112,13 @@ internal sealed record MemberRecord(string Name, string Type)
     public string?[]? TupleNames { get; init; }
 
     public string NameInData() => StoredName ?? Name;
+}
+
+/// <summary>Either kind may have an extension after a plus sign.</summary>
+internal static class KeyKinds
+{
+    public const string Integer = "integer";
+    public const string Guid = "guid";
 }
 
 internal static class TypeKinds
