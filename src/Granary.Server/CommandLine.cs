@@ -6,6 +6,7 @@ using Granary.Hosting.Logging;
 using Granary.Platform;
 using Granary.Server.Backups;
 using Granary.Server.Commands;
+using Granary.Server.Export;
 using Granary.Server.Import;
 using Granary.Server.Stores;
 using Granary.Settings;
@@ -68,7 +69,7 @@ internal static class CommandLine
         Command[] commands =
         [
             serve, StatusCommand.Create(), TopCommand.Create(), RangesCommand.Create(), LimitCommand.Create(), StreamsCommand.Create(),
-            StoreCommand.Create(), SnapshotCommand.Create(), BackupCommand.Create(),
+            StoreCommand.Create(), SnapshotCommand.Create(), BackupCommand.Create(), ExportCommand.Create(),
             ImportCommand.Create(), CheckCommand.Create(), WhoAmICommand.Create(), ProxyCommand.Create(), CertificateCommand.Create(),
             CompletionCommand.Create(), version, help,
         ];

@@ -17,6 +17,13 @@ internal sealed partial record GrainStateKey(string Storage, string Provider, st
     private const string StoragePattern = "^(?<storage>orleans/[^/]+/storage/)";
     private const string GrainPattern = "(?<provider>[^/]+)/(?<name>[^/!]+)/(?<grain>[^/]+/.*)/";
 
+    /// <summary>The escaped ID of its service.</summary>
+    public string Service => Storage.Split('/')[1];
+
+    public string GrainType => GrainId[..GrainId.IndexOf('/', StringComparison.Ordinal)];
+
+    public string GrainKey => GrainId[(GrainType.Length + 1)..];
+
     public ByteString Reference => ByteString.CopyFromUtf8($"{Storage}{Provider}/{Name}/{GrainId}/pieces");
 
     public ByteString Notice => ByteString.CopyFromUtf8(Storage + RecoveryNotice.Name);

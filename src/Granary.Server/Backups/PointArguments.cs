@@ -6,18 +6,20 @@ using Granary.Settings;
 
 namespace Granary.Server.Backups;
 
-/// <summary>The options that select the point to restore.</summary>
-internal sealed class PointArguments
+/// <summary>The options that select a point of a store's history.</summary>
+/// <param name="word">The first word of their names.</param>
+/// <param name="purpose">How the help describes the point; null for that of a restore.</param>
+internal sealed class PointArguments(string word = "to", string? purpose = null)
 {
     /// <summary>How the help describes a time.</summary>
     public const string TimeHelp = "RFC 3339, such as 2030-01-31T12:00:00Z, or a duration before now, such as 15m";
 
-    private readonly Option<long?> _revision =
-        NumberOptions.Count("--to-revision", "The revision to restore. To undo a write, pass its revision minus 1.", minimum: 1);
+    private readonly Option<long?> _revision = NumberOptions.Count(
+        $"--{word}-revision", $"The revision {purpose ?? "to restore. To undo a write, pass its revision minus 1"}.", minimum: 1);
 
-    private readonly Option<string> _time = new("--to-time")
+    private readonly Option<string> _time = new($"--{word}-time")
     {
-        Description = $"The time to restore: {TimeHelp}. Changes have times to the millisecond, by the leader's clock.",
+        Description = $"The time {purpose ?? "to restore"}: {TimeHelp}. Changes have times to the millisecond, by the leader's clock.",
         HelpName = "TIME",
     };
 
@@ -54,7 +56,7 @@ internal sealed class PointArguments
     /// <exception cref="SettingsException">The options are invalid.</exception>
     public RestoreTarget Read(ParseResult parsed) => (parsed.GetValue(_revision), parsed.GetValue(_time)) switch
     {
-        (not null, not null) => throw UsageErrors.Exception("pass either --to-revision or --to-time"),
+        (not null, not null) => throw UsageErrors.Exception($"pass either {_revision.Name} or {_time.Name}"),
         (var revision, var time) => new RestoreTarget(revision, time is null ? null : ParseTime(_time.Name, time)),
     };
 }

@@ -25,6 +25,7 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           store       Create, list, move and delete named stores
           snapshot    Restore or inspect a snapshot file
           backup      Restore, recover from, list or verify a continuous backup
+          export      Write grain states as JSON Lines
           import      Copy the data of a running etcd
           check       Verify a data directory offline
           whoami      Show the identity and roles of a token

@@ -32,7 +32,7 @@ internal static partial class CommandReference
         "", "serve", "status", "top", "ranges list", "ranges split", "ranges merge", "limit set", "limit list", "limit remove",
         "streams", "streams skip", "store create", "store list", "store set", "store delete", "store undelete", "store move",
         "store drain", "store rebalance", "store recover", "snapshot restore", "snapshot status", "backup restore", "backup recover",
-        "backup changes", "backup list", "backup verify", "import", "check", "whoami", "completion",
+        "backup changes", "backup list", "backup verify", "export", "import", "check", "whoami", "completion",
     ];
 
     public static async Task<string> Generate(CancellationToken cancellationToken)

@@ -15,6 +15,7 @@ public enum Need
     Promtool,
     Chromium,
     Curl,
+    Jq,
     OpenSsl,
     Faketime,
 
