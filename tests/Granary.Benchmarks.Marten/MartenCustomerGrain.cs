@@ -39,11 +39,13 @@ internal sealed class MartenCustomerGrain(IDocumentStore store, IServiceScopeFac
     }
 
     /// <summary>Stores all customers and tallies in bulk, and gives the query planner their statistics.</summary>
-    public static async Task Fill(IDocumentStore store)
+    public static async Task Fill(IDocumentStore store, int customers)
     {
-        var customers = Enumerable.Range(1, CustomerLoad.Customers)
-            .Select(static id => new Customer { Id = id, Email = CustomerLoad.EmailOf(id), Score = id % CustomerLoad.Scores });
-        await store.BulkInsertAsync(customers.ToList());
+        foreach (var part in Enumerable.Range(1, customers).Select(CustomerLoad.Create).Chunk(100_000))
+        {
+            await store.BulkInsertAsync(part);
+        }
+
         await store.BulkInsertAsync(Enumerable.Range(1, Tally.Instances).Select(static id => new Tally { Id = id }).ToList());
         await using var connection = store.Storage.Database.CreateConnection();
         await connection.OpenAsync();

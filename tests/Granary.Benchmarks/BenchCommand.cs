@@ -53,6 +53,7 @@ internal static class BenchCommand
         CompareCommand.CreateInterfaces(),
         ProviderCommands.CreateOrleans(),
         ProviderCommands.CreateOrders(),
+        ProviderCommands.CreateBulk(),
         ProviderCommands.CreateMarten(),
         ProviderCommands.CreateQueues(),
         ProviderCommands.CreateMessages(),

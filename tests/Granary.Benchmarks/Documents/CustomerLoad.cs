@@ -8,6 +8,8 @@ internal sealed class CustomerLoad(IServiceProvider silo, Type grainClass, Compa
 {
     public const int Customers = 100_000;
     public const int Scores = 1000;
+    public const string SingleRepairs = "a session for each, 50 callers";
+    public const string PagedRepairs = "a session for each 1,000";
 
     private const int Callers = 50;
     private const int PageSize = 50;
@@ -33,6 +35,14 @@ internal sealed class CustomerLoad(IServiceProvider silo, Type grainClass, Compa
     ];
 
     public static string EmailOf(long number) => $"user{number}@example.com";
+
+    public static Customer Create(int id) => new() { Id = id, Email = EmailOf(id), Score = id % Scores };
+
+    public static Customer Repair(Customer customer)
+    {
+        customer.Orders++;
+        return customer;
+    }
 
     /// <summary>Stores each customer through its grain.</summary>
     public Task Fill(CancellationToken cancellationToken) =>

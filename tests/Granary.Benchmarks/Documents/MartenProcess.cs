@@ -14,9 +14,9 @@ internal sealed class MartenProcess : IAsyncDisposable
 
     private readonly Process _process;
 
-    public MartenProcess(string connection, CompareOptions options)
+    public MartenProcess(string connection, CompareOptions options, int customers = CustomerLoad.Customers)
     {
-        string[] arguments = [connection, $"{LoopbackPorts.Take()}", JsonSerializer.Serialize(options)];
+        string[] arguments = [connection, $"{LoopbackPorts.Take()}", JsonSerializer.Serialize(options), $"{customers}"];
         _process = Process.Start(new ProcessStartInfo(Program, arguments) { RedirectStandardInput = true, RedirectStandardOutput = true })!;
     }
 

@@ -29,6 +29,17 @@ internal static class ProviderCommands
                 new OrderComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 100_000 : 1_000_000, report).Run(token));
     }
 
+    public static Command CreateBulk()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create(
+            "bulk",
+            "Time an update, an export and a clear of 10,000 and a million states, and compare the update with Marten.",
+            [rounds],
+            (parsed, quick, report, token) =>
+                new BulkComparison(ShortRounds(quick, parsed.GetValue(rounds)), quick ? 100_000 : 1_000_000, report).Run(token));
+    }
+
     public static Command CreateIndexes()
     {
         var rounds = RoundsOption();
