@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Pipeline;
-using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Protos.Concurrency;
@@ -15,7 +14,7 @@ public sealed class TokenBoundResponsesTests
     public async Task A_fragmented_response_is_completed_and_no_later_data_is_sent()
     {
         var (sent, isTrusted) = (new Sent(), true);
-        var stream = new TokenBoundResponses(sent, new TokenVerdict.Accepted(Caller.Of("ann"), DateTimeOffset.MaxValue, () => isTrusted));
+        var stream = new TokenBoundResponses(sent, () => isTrusted);
         await Write(Change(5, isFragment: true));
         isTrusted = false;
         await Write(Change(5));

@@ -31,6 +31,25 @@ internal sealed class Callers(Replica replica, ITokens tokens, ILeadership leade
     public Caller OfWatch(CallContext call) =>
         call.TrustedCaller ?? (call is { Token: null, CertificateUser: { Length: > 0 } name } ? Caller.Of(name) : Of(call));
 
+    /// <summary>Returns a test of whether a stream's sign-in still lasts; null if it has none that can end.</summary>
+    /// <remarks>One with a password ends only with that password, because etcd's clients keep a watch beyond its token.</remarks>
+    public Func<bool>? SignInOf(CallContext call)
+    {
+        if (call.ExternalToken is { } verdict)
+        {
+            return () => ExternalTokens.CallerOf(verdict) is not null;
+        }
+
+        if (call.Token is null || NameOf(call) is not { } name || PasswordOf(name) is not { } password)
+        {
+            return null;
+        }
+
+        return () => !replica.State.Auth.IsEnabled || PasswordOf(name) == password;
+
+        ByteString? PasswordOf(string user) => replica.State.Auth.Users.GetValueOrDefault(user)?.Password;
+    }
+
     /// <summary>Whether the caller is a known user or the server itself; always true if authentication is disabled.</summary>
     public bool IsUser(CallContext call)
     {

@@ -18,7 +18,7 @@ internal enum MethodRules
     /// <summary>No rate applies: to keep-alives, so that leases survive, and to the methods that lift a limit.</summary>
     NotRateLimited = 8,
 
-    /// <summary>The stream has no end of its own, so it must not outlast an identity provider's token.</summary>
+    /// <summary>The stream has no end of its own, so it must not outlast an identity provider's token, or a password.</summary>
     EndsWithToken = 16,
 
     /// <summary>The request timeout ends when the service starts, because the method waits or works for as long as it needs.</summary>

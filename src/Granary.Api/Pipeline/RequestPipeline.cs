@@ -109,9 +109,9 @@ internal sealed class RequestPipeline(
             await identifying;
         }
 
-        if (call.ExternalToken is { } token && method.Rules.HasFlag(MethodRules.EndsWithToken))
+        if (method.Rules.HasFlag(MethodRules.EndsWithToken) && callers.SignInOf(call) is { } isSignedIn)
         {
-            responses = new TokenBoundResponses(responses, token);
+            responses = new TokenBoundResponses(responses, isSignedIn);
         }
 
         if (traffic is not null && !method.Rules.HasFlag(MethodRules.NotRateLimited))

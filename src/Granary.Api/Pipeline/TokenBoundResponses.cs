@@ -1,19 +1,17 @@
 using Google.Protobuf;
 using Granary.Api.Calls;
-using Granary.Api.Identity;
 using Granary.Api.Services;
-using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 
 namespace Granary.Api.Pipeline;
 
-/// <summary>Ends a stream at its first data after the identity provider's token has become invalid.</summary>
+/// <summary>Ends a stream at its first data after its sign-in has ended.</summary>
 /// <remarks>
 /// The client then resumes with a new token. The last revision that an idle watcher has seen may be compacted by then, so the watcher
 /// first gets a progress notification for the revision before the withheld events.
 /// </remarks>
-internal sealed class TokenBoundResponses(IResponseStream<IMessage> responses, TokenVerdict token) : IResponseStream<IMessage>
+internal sealed class TokenBoundResponses(IResponseStream<IMessage> responses, Func<bool> isSignedIn) : IResponseStream<IMessage>
 {
     // Watchers that are between the fragments of a response. They would take a progress notification for its last fragment.
     private readonly HashSet<long> _incomplete = [];
@@ -24,7 +22,7 @@ internal sealed class TokenBoundResponses(IResponseStream<IMessage> responses, T
         var watch = streamed?.Head ?? response as WatchResponse;
         var firstRevision = streamed?.FirstRevision ?? watch?.Events.FirstOrDefault()?.Kv.ModRevision;
         var isExempt = watch is not null && (_incomplete.Remove(watch.WatchId) || firstRevision is null);
-        if (!isExempt && ExternalTokens.CallerOf(token) is null)
+        if (!isExempt && !isSignedIn())
         {
             return End(watch, firstRevision ?? 0, cancellationToken);
         }

@@ -72,7 +72,7 @@ public sealed class WatchAccessTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_outlives_its_token()
+    public async Task A_watch_gets_no_event_after_a_change_of_its_password()
     {
         await Enable();
         var ann = await LogIn("ann");
@@ -81,7 +81,8 @@ public sealed class WatchAccessTests : IAsyncLifetime
         await Assert.ThrowsAsync<RpcException>(async () => await _server.Kv.RangeAsync(new() { Key = Key }, ann));
 
         await _server.Kv.PutAsync(new() { Key = Key }, _root);
-        Assert.Single((await Next(watch)).Events);
+        Assert.Empty((await Next(watch)).Events);
+        Assert.Equal("etcdserver: invalid auth token", (await Assert.ThrowsAsync<RpcException>(() => Next(watch))).Status.Detail);
     }
 
     [Fact]
