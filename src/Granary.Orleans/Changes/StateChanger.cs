@@ -129,6 +129,7 @@ internal sealed class StateChanger<TState>(
             return;
         }
 
+        RequireChangeable(silo.Units.Models.StateOf(grain, storage.Name, name)?.Kind);
         var unit = silo.Units.Outside(grain, memory: null, typeof(TStored));
         unit.Adopt(storage, name, memory);
         if (change.Update is { } update && !Apply(update, memory, storage))
@@ -153,6 +154,15 @@ internal sealed class StateChanger<TState>(
         tally.AddChanged(describe: null);
 
         static TState? ContentOf(TStored? state) => (TState?)DeclaredState.Unwrap(state);
+    }
+
+    // A transactional state has the records by which other grains commit.
+    private void RequireChangeable(StateKind? kind)
+    {
+        if (kind == StateKind.Transactional || (kind == StateKind.Journal && change.Update is not null))
+        {
+            throw new InvalidOperationException("Only its grain's transactions or events may change this state. Call the grain instead.");
+        }
     }
 
     // Returns whether the state has changed. The stored text may be that of an earlier release, so it cannot tell.

@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Orleans.Batching;
 using Granary.Orleans.Indexes;
 using Granary.Orleans.Queries;
 using Granary.Orleans.Storage;
@@ -94,6 +95,12 @@ internal sealed partial class StateChanges(
 
         if (change.IncludesMessages)
         {
+            // A grain that the caller has named may have messages without a state, as after a handler that has always failed.
+            if (change.Range.End == change.Range.Key.Successor() && silo.States.Parse(change.Range.Key) is { } named)
+            {
+                await StoreBatcher.Of(silo.Client).Write(silo.Messages.MarkerOf(named.Grain, change.Range.Key), cancellationToken);
+            }
+
             await silo.Messages.Sweep(cancellationToken);
         }
     }

@@ -21,14 +21,17 @@ internal sealed class UpdateJournal
 
     private readonly IGranaryClient _client;
     private readonly StoreBatcher _batcher;
+    private readonly Bytes _record;
+    private readonly string _id;
     private readonly Bytes _running;
     private readonly Bytes _failed;
     private readonly Bytes _position;
     private readonly Bytes[] _lanes;
 
-    private UpdateJournal(IGranaryClient client, string folder)
+    private UpdateJournal(IGranaryClient client, string prefix, string id)
     {
-        (_client, _batcher) = (client, StoreBatcher.Of(client));
+        var folder = $"{prefix}{id}/";
+        (_client, _batcher, _record, _id) = (client, StoreBatcher.Of(client), $"{prefix}record", id);
         (_running, _failed, _position) = ($"{folder}running/", $"{folder}failed/", $"{folder}running/position");
         _lanes = [.. Enumerable.Range(0, Lanes).Select(lane => (Bytes)$"{folder}running/{lane:d2}")];
     }
@@ -50,7 +53,7 @@ internal sealed class UpdateJournal
         {
             if ((await client.GetAsync(key, cancellationToken))?.Value.ToString().Split(' ') is [var known, var ofQuery, ..])
             {
-                return ofQuery == query ? new UpdateJournal(client, $"{prefix}{known}/") : throw new ArgumentException(
+                return ofQuery == query ? new UpdateJournal(client, prefix, known) : throw new ArgumentException(
                     "This name belongs to an update of another query. To resume that, pass its values again, also a time. " +
                     "Otherwise choose another name.");
             }
@@ -62,7 +65,7 @@ internal sealed class UpdateJournal
 
             // With an ID of its own, it takes nothing from a caller of a forgotten update with this name.
             var id = $"{Guid.NewGuid():N}";
-            var journal = new UpdateJournal(client, $"{prefix}{id}/");
+            var journal = new UpdateJournal(client, prefix, id);
             var creation = client.Txn().If(When.IsMissing(key)).Then(Op.Put(key, $"{id} {query}"), Op.Put(journal._position, default));
             creation.Then([.. journal._lanes.Select(static lane => Op.Put(lane, default))]);
             if ((await creation.CommitAsync(cancellationToken)).HasSucceeded)
@@ -81,8 +84,18 @@ internal sealed class UpdateJournal
     public async Task<Bytes?> ReadPosition(CancellationToken cancellationToken) =>
         (await _batcher.Get(_position, cancellationToken))?.Value;
 
-    public Task Advance(Bytes position, CancellationToken cancellationToken) =>
-        _batcher.Write(StoreWrite.Put(_position, position) with { If = [When.Value(_position) < position] }, cancellationToken);
+    /// <exception cref="InvalidOperationException">The name has been forgotten, so the lanes have passed no further state.</exception>
+    public async Task Advance(Bytes position, CancellationToken cancellationToken)
+    {
+        var advance = StoreWrite.Put(_position, position) with { If = [When.Value(_position) < position] };
+        if (!(await _batcher.Write(advance, cancellationToken)).HasSucceeded
+            && (await _batcher.Get(_record, cancellationToken))?.Value.ToString().StartsWith(_id, StringComparison.Ordinal) != true)
+        {
+            throw new InvalidOperationException(
+                "The update has stopped, because ForgetUpdateAsync was called for its name. Some states have been changed, and another " +
+                "call would change them again. Give it a function that leaves those as they are.");
+        }
+    }
 
     public Task End(CancellationToken cancellationToken) => _client.DeleteAsync(KeyRange.Prefix(_running), null, cancellationToken);
 

@@ -177,8 +177,8 @@ internal sealed class SiloModel
         static bool IsOfApplication(Type type) => !TypeOrigin.IsFramework(type) && type.Assembly != typeof(SiloModel).Assembly;
     }
 
-    // A class with interfaces of several kinds can have keys of each.
-    private static string? KeyKindOf(Type grainClass)
+    /// <summary>Returns null for strings, and for a class with interfaces of several kinds, which can have keys of each.</summary>
+    public static string? KeyKindOf(Type grainClass)
     {
         var isText = Has(typeof(IGrainWithStringKey));
         var isInteger = Has(typeof(IGrainWithIntegerKey)) || Has(typeof(IGrainWithIntegerCompoundKey));

@@ -20,7 +20,7 @@ public sealed record ClearOptions : ChangeOptions
 {
     /// <summary>
     /// Whether each cleared grain also loses its reminders, its subscriptions to queues, its dead letters, and the scheduled items that
-    /// only cleared grains would get.
+    /// only the grains of this call would get.
     /// </summary>
     public bool IncludesMessages { get; init; }
 }

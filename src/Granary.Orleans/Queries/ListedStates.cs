@@ -12,12 +12,22 @@ internal sealed class ListedStates<TState>(
     private static readonly RangeOptions CountOnly = new() { CountOnly = true };
     private static readonly RangeOptions Page = new() { Limit = 2000, KeysOnly = true, OmitsCount = true };
 
+    /// <summary>Whether the keys are integers, which a grain's ID has in hexadecimal.</summary>
+    public bool HasIntegerKeys { get; init; }
+
     public IStateSelection Selection => this;
 
     public string Identity => "list";
 
     public async IAsyncEnumerable<Bytes> Candidates(KeyRange range, Bytes after, [EnumeratorCancellation] CancellationToken token)
     {
+        if (HasIntegerKeys && keyPrefix is not "")
+        {
+            throw new ArgumentException(
+                $"Nothing was changed, because the prefix '{keyPrefix}' would select integer keys by their hexadecimal digits. " +
+                "Select one grain with GrainStates.Of, or several with an index.");
+        }
+
         await RequireAllStates(token);
         var start = after < range.Key ? range.Key : after.Successor();
         for (var hasMore = true; hasMore && start < range.End;)

@@ -2,6 +2,7 @@ using Granary.Client;
 using Granary.Orleans.Expiry;
 using Granary.Orleans.Grains;
 using Granary.Orleans.Indexes;
+using Granary.Orleans.Models;
 using Granary.Orleans.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
@@ -21,12 +22,15 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
     // Only a silo with indexes has them.
     private IndexSources Sources => field ??= services.GetRequiredService<IndexSources>();
 
-    public (IStateSource<TState> Source, KeyRange Range) List<TState>(Type grainClass, string keyPrefix, string? stateName) =>
-        List<TState>(services.GetRequiredService<GrainTypeResolver>().GetGrainType(grainClass), grainClass.Name, keyPrefix, stateName);
+    public (IStateSource<TState> Source, KeyRange Range) List<TState>(Type grainClass, string keyPrefix, string? stateName)
+    {
+        var type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grainClass);
+        return List<TState>(type, grainClass.Name, keyPrefix, stateName, SiloModel.KeyKindOf(grainClass) == KeyKinds.Integer);
+    }
 
     public (IStateSource<TState> Source, KeyRange Range) Of<TState>(GrainId grain, string? stateName)
     {
-        var (source, range) = List<TState>(grain.Type, $"{grain.Type}", grain.Key.ToString(), stateName);
+        var (source, range) = List<TState>(grain.Type, $"{grain.Type}", grain.Key.ToString(), stateName, hasIntegerKeys: false);
         var state = range.Key.With(StoredStates.Suffix);
         return (source, KeyRange.Between(state, state.Successor()));
     }
@@ -45,7 +49,8 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
         return Client.Txn().Then(Op.Delete(definitions), Op.Delete(claims)).CommitAsync(cancellationToken);
     }
 
-    private (IStateSource<TState> Source, KeyRange Range) List<TState>(GrainType type, string label, string keyPrefix, string? stateName)
+    private (IStateSource<TState> Source, KeyRange Range) List<TState>(
+        GrainType type, string label, string keyPrefix, string? stateName, bool hasIntegerKeys)
     {
         var models = services.GetRequiredService<GrainModels>();
         var declared = models.StatesOf(GrainId.Create(type, "any"));
@@ -63,7 +68,8 @@ internal sealed class StoredCatalog(IServiceProvider services) : IStateCatalog
 
         var states = services.GetRequiredService<StoredStates>();
         var storage = models.StoredNameOf(state.Storage);
-        var source = new ListedStates<TState>(Client, states, services.GetRequiredService<StateVersions>(), storage, keyPrefix);
+        var versions = services.GetRequiredService<StateVersions>();
+        var source = new ListedStates<TState>(Client, states, versions, storage, keyPrefix) { HasIntegerKeys = hasIntegerKeys };
         return (Unexpired(source), KeyRange.Prefix(states.FolderOf(storage, state.Name, type) + keyPrefix));
     }
 

@@ -12,12 +12,17 @@ internal sealed class ExportFile : IDisposable
     private readonly string _path;
     private bool _isComplete;
 
-    /// <exception cref="SettingsException">The file exists.</exception>
+    /// <exception cref="SettingsException">The file exists, or its directory does not.</exception>
     public ExportFile(string path)
     {
         if (path != StandardOutput && Path.Exists(path))
         {
-            throw new SettingsException($"{path} exists already: delete it, or choose another --output");
+            throw new SettingsException($"{path} exists already: pass a new file as --output, or - for standard output");
+        }
+
+        if (path is "" || !Directory.Exists(Path.GetDirectoryName(Path.GetFullPath(path))))
+        {
+            throw new SettingsException($"--output \"{path}\" is no file in an existing directory: create that, or correct the path");
         }
 
         _path = path;

@@ -38,10 +38,19 @@ internal sealed partial class PlainJson(Utf8JsonWriter json, JsonElement root, I
         }
 
         declared = TypeOf(declared) is { Kind: TypeKinds.Nullable } nullable ? nullable.Item : declared;
+        if (DocumentIn(value, declared) is { } document)
+        {
+            document.WriteTo(json);
+            return;
+        }
+
         switch (value.ValueKind)
         {
             case JsonValueKind.Object:
                 WriteMarked(value, declared);
+                break;
+            case JsonValueKind.Array when TypeOf(declared) is { Kind: TypeKinds.Map } map && IsText(map.Key):
+                WriteTextPairs(value, map);
                 break;
             case JsonValueKind.Array:
                 WriteItems(value, declared);
@@ -49,11 +58,26 @@ internal sealed partial class PlainJson(Utf8JsonWriter json, JsonElement root, I
             case JsonValueKind.Number when TypeOf(declared)?.Values is { } names && NameOf(value, names) is { } name:
                 json.WriteStringValue(name);
                 break;
+            case JsonValueKind.String when JsonMarshal.GetRawUtf8Value(value).IndexOf("\\u"u8) >= 0:
+                // Many readers refuse half of a surrogate pair.
+                json.WriteRawValue(Escapes().Replace(value.GetRawText(), static one => one.Groups["half"].Success ? "\uFFFD" : one.Value));
+                break;
             default:
                 json.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
                 break;
         }
     }
+
+    // A JsonElement or a JsonNode may have members with the names of markers. It is then inside a wrapper.
+    private static JsonElement? DocumentIn(JsonElement value, string? declared)
+    {
+        var isWrapper = HasMarker(value) && value.TryGetProperty("$type", out var name) && IsDocument($"{name}");
+        return isWrapper && value.TryGetProperty("$value", out var content) ? content : IsDocument(declared) && !isWrapper ? value : null;
+
+        static bool IsDocument(string? type) => type?.StartsWith("System.Text.Json.", StringComparison.Ordinal) == true;
+    }
+
+    private static bool IsText(string? type) => type?.StartsWith("System.String,", StringComparison.Ordinal) == true;
 
     // A combination of flags has all their names, as in .NET. Any other number that the enum lacks stays one.
     private static string? NameOf(JsonElement value, Dictionary<string, decimal> names)
@@ -76,6 +100,9 @@ internal sealed partial class PlainJson(Utf8JsonWriter json, JsonElement root, I
 
     [GeneratedRegex(@", (?:Version|Culture|PublicKeyToken|Format|Comparer|Shared|Wraps|Fields|Lengths|Upgrades)=[^,\]]*")]
     private static partial Regex Annotations();
+
+    [GeneratedRegex(@"\\ud[89ab]..\\ud[c-f]..|(?<half>\\ud[89a-f]..)|\\.", RegexOptions.IgnoreCase)]
+    private static partial Regex Escapes();
 
     private TypeRecord? TypeOf(string? key) => key is null ? null : types.GetValueOrDefault(key);
 
@@ -140,7 +167,7 @@ internal sealed partial class PlainJson(Utf8JsonWriter json, JsonElement root, I
                 FindTargets(item);
             }
         }
-        else if (value.ValueKind == JsonValueKind.Object)
+        else if (value.ValueKind == JsonValueKind.Object && DocumentIn(value, declared: null) is null)
         {
             foreach (var (position, member) in value.EnumerateObject().Index())
             {
@@ -177,6 +204,19 @@ internal sealed partial class PlainJson(Utf8JsonWriter json, JsonElement root, I
             var isFields = !isMap && name.StartsWith("$fields", StringComparison.Ordinal);
             json.WritePropertyName(known?.Name ?? (isFields ? $"@{name[1..]}" : name));
             Write(member.Value, isMap ? type!.Item : known?.Type);
+        }
+
+        json.WriteEndObject();
+    }
+
+    // The serializer uses pairs if a key has the name of a marker.
+    private void WriteTextPairs(JsonElement pairs, TypeRecord map)
+    {
+        json.WriteStartObject();
+        foreach (var pair in pairs.EnumerateArray())
+        {
+            json.WritePropertyName($"{pair.GetProperty("Key")}");
+            Write(pair.GetProperty("Value"), map.Item);
         }
 
         json.WriteEndObject();

@@ -1,9 +1,6 @@
 using System.Buffers;
-using System.Globalization;
 using System.Text.Json;
 using Granary.Mvcc.Keys;
-using Granary.Orleans.Models;
-using Granary.Server.Backups;
 using Granary.Server.Commands;
 
 namespace Granary.Server.Export;
@@ -68,10 +65,8 @@ internal sealed class StateExport(StateReader later, StateReader? earlier, Strea
             return;
         }
 
-        var address = (after ?? before)!.Address;
-        var (grainClass, _) = await (after is null ? earlier! : later).Model.Find(address, cancellationToken);
         Json.WriteStartObject();
-        WriteAddress(address, grainClass?.KeyKind);
+        WriteAddress((after ?? before)!);
         if (earlier is null)
         {
             WriteContent(after!, now!);
@@ -99,30 +94,26 @@ internal sealed class StateExport(StateReader later, StateReader? earlier, Strea
         _lines.ResetWrittenCount();
     }
 
-    private void WriteAddress(GrainStateKey address, string? keyKind)
+    private void WriteAddress(StoredState state)
     {
+        var (address, key, _) = state;
         Json.WriteString("service", Uri.UnescapeDataString(address.Service));
         Json.WriteString("storage", Uri.UnescapeDataString(address.Provider));
         Json.WriteString("state", Uri.UnescapeDataString(address.Name));
         Json.WriteString("type", address.GrainType);
-        var parts = address.GrainKey.Split('+', 2);
-        if (keyKind == KeyKinds.Integer && long.TryParse(parts[0], NumberStyles.AllowHexSpecifier, null, out var number))
+        if (key.IsNumber)
         {
-            Json.WriteNumber("key", number);
-        }
-        else if (keyKind == KeyKinds.Guid && Guid.TryParseExact(parts[0], "N", out var id))
-        {
-            Json.WriteString("key", id);
+            Json.WritePropertyName("key");
+            Json.WriteRawValue(key.Text);
         }
         else
         {
-            Json.WriteString("key", address.GrainKey);
-            return;
+            Json.WriteString("key", key.Text);
         }
 
-        if (parts is [_, var extension])
+        if (key.Extension is not null)
         {
-            Json.WriteString("keyExtension", extension);
+            Json.WriteString("keyExtension", key.Extension);
         }
     }
 

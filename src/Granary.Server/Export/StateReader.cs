@@ -11,8 +11,9 @@ namespace Granary.Server.Export;
 
 /// <summary>A state as it is stored.</summary>
 /// <param name="Address">The parts of its key.</param>
+/// <param name="Key">Its grain's key.</param>
 /// <param name="Stored">Its key-value, whose value is empty if it is in chunks.</param>
-internal sealed record StoredState(GrainStateKey Address, KeyValue Stored);
+internal sealed record StoredState(GrainStateKey Address, PlainKey Key, KeyValue Stored);
 
 /// <summary>The content of a state.</summary>
 /// <param name="Bytes">Its plain JSON, or otherwise its stored bytes.</param>
@@ -60,9 +61,15 @@ internal sealed class StateReader(IKeySource source, StateSelection selection)
             await foreach (var stored in source.Read(range, cancellationToken))
             {
                 advance(1);
-                if (GrainStateKey.Parse(stored.Key) is { } address && selection.Includes(address))
+                if (GrainStateKey.Parse(stored.Key) is not { } address)
                 {
-                    yield return new StoredState(address, stored);
+                    continue;
+                }
+
+                var key = PlainKey.Of(address.GrainKey, (await Model.Find(address, cancellationToken)).Class?.KeyKind);
+                if (selection.Includes(key))
+                {
+                    yield return new StoredState(address, key, stored);
                 }
             }
         }

@@ -1,13 +1,12 @@
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
-using Granary.Server.Backups;
 
 namespace Granary.Server.Export;
 
 /// <summary>The states that an export has been asked for.</summary>
 /// <param name="Prefix">That of their keys in the store.</param>
 /// <param name="GrainType">The type in their grains' IDs; null for all.</param>
-/// <param name="KeyPrefix">What the keys in those IDs start with.</param>
+/// <param name="KeyPrefix">What their grains' keys start with, as the export writes them.</param>
 internal sealed record StateSelection(ByteString Prefix, string? GrainType, string KeyPrefix)
 {
     // orleans/SERVICE/storage/PROVIDER/STATE/TYPE/
@@ -20,12 +19,13 @@ internal sealed record StateSelection(ByteString Prefix, string? GrainType, stri
     /// <summary>The grain types that <see cref="RangesIn"/> has met.</summary>
     public SortedSet<string> SeenTypes { get; } = new(StringComparer.Ordinal);
 
-    public bool Includes(GrainStateKey state) => state.GrainKey.StartsWith(KeyPrefix, StringComparison.Ordinal);
+    public bool Includes(PlainKey key) => $"{key}".StartsWith(KeyPrefix, StringComparison.Ordinal);
 
     /// <summary>Returns the ranges that have the states, in key order. It takes one read for each folder that it passes.</summary>
     public async Task<List<KeyRange>> RangesIn(IKeySource source, CancellationToken cancellationToken)
     {
         List<KeyRange> ranges = [];
+        var start = PlainKey.MayBeEncoded(KeyPrefix) ? "" : KeyPrefix;
         var rest = KeyRange.OfPrefix(Prefix);
         while ((await source.Probe(rest, countsOnly: false, cancellationToken)).Kvs is [var first])
         {
@@ -38,7 +38,7 @@ internal sealed record StateSelection(ByteString Prefix, string? GrainType, stri
             {
                 SeenTypes.Add(parts[5]);
                 var isWanted = GrainType is null ? parts[5] != StreamGrainType : parts[5] == GrainType;
-                var keys = isWanted ? Narrowed([.. folder!.Span, .. ByteString.CopyFromUtf8(KeyPrefix).Span]) : null;
+                var keys = isWanted ? Narrowed([.. folder!.Span, .. ByteString.CopyFromUtf8(start).Span]) : null;
                 ranges.AddRange(keys is { } range ? [range] : []);
             }
 

@@ -1,3 +1,5 @@
+using System.Text.Json.Nodes;
+
 namespace Granary.Application.Tests.Support;
 
 internal interface IBillGrain : IGrainWithIntegerKey
@@ -52,6 +54,10 @@ internal sealed class BillGrain : Grain<BillGrain.Bill>, IBillGrain
         public Bill? Self { get; set; }
 
         public string Notes { get; set; } = "";
+
+        public JsonNode? Schema { get; set; } = JsonNode.Parse("""{"$ref":"1","$type":"t"}""");
+
+        public Dictionary<string, string> Labels { get; set; } = new() { ["$id"] = "cut\ud83d" };
     }
 
     internal sealed record Line(string Product, Phase Status);

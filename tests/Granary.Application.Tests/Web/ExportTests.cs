@@ -1,7 +1,9 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Granary.Client;
+using Granary.Orleans;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Application.Tests.Web;
 
@@ -31,7 +33,8 @@ public sealed partial class ExportTests : BackedUpTest
             {"service":"default","storage":"Default","state":"state","type":"bill","key":16,"revision":{{revision}},"data":{
             "IssuedAt":"2030-01-05T00:00:00+00:00","Cents":250,"Status":"Paid","SentBy":"Mail, Print",
             "Lines":[{"Product":"tea","Status":"Paid"},{"Product":"tea","Status":"Paid"}],"Steps":{"first":"Open"},
-            "Payment":{"@type":"Card","Brand":"visa"},"Self":null,"Notes":""} }
+            "Payment":{"@type":"Card","Brand":"visa"},"Self":null,"Notes":"",
+            "Schema":{"$ref":"1","$type":"t"},"Labels":{"$id":"cut\ufffd"} } }
             """;
         Assert.Equal(JsonNode.Parse(expected)!.ToJsonString(), lines[0].ToJsonString());
         Assert.Equal((3, 5000, -1), (lines.Count, $"{lines[1]["data"]!["Notes"]}".Length, (int)lines[2]["key"]!));
@@ -39,6 +42,10 @@ public sealed partial class ExportTests : BackedUpTest
         var manual = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "dotnet", "bulk-data.md"), Cancellation);
         var report = await Tool.End(Tool.Start(Needs.Use(Need.Jq), ["-rn", Filter().Match(manual).Groups[1].Value, Output]), Cancellation);
         Assert.Equal("2030-01\t300\n2030-02\t7", report.All.Trim().ReplaceLineEndings("\n"));
+        File.Delete(Output);
+        Assert.Equal(16, (int)Assert.Single((await Export("--key-prefix=16")).Lines)["key"]!);
+        var byPrefix = app.Services.GetRequiredService<GrainStates>().List<BillGrain.Bill>(typeof(BillGrain), "10");
+        await Assert.ThrowsAsync<ArgumentException>(() => byPrefix.ClearAsync(cancellationToken: Cancellation));
     }
 
     [Fact]

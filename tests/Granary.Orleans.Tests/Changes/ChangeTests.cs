@@ -143,6 +143,23 @@ public abstract class ChangeTests(BothServers servers, Product product) : IAsync
     }
 
     [Fact]
+    public async Task An_update_whose_name_is_forgotten_meanwhile_fails()
+    {
+        await Fill(1, static _ => new Account());
+
+        var updating = All.UpdateAsync("older", ForgetFirst, Fast, Cancellation);
+
+        var failure = await Assert.ThrowsAsync<InvalidOperationException>(() => updating);
+        Assert.Contains("ForgetUpdateAsync", failure.Message, StringComparison.Ordinal);
+
+        Account ForgetFirst(Account account)
+        {
+            States.ForgetUpdateAsync("older", CancellationToken.None).GetAwaiter().GetResult();
+            return Older(account);
+        }
+    }
+
+    [Fact]
     public async Task An_index_with_too_many_results_to_sort_lists_all_its_states()
     {
         await Fill(20, static number => new Account { Age = 100 - number });
@@ -160,8 +177,10 @@ public abstract class ChangeTests(BothServers servers, Product product) : IAsync
             selection.Candidates(range.Keys, _cluster.KeyOf("002"), Cancellation).Select(static key => $"{key}").ToListAsync(Cancellation);
     }
 
-    [Fact]
-    public async Task A_clear_takes_the_messages_of_its_grains_along_and_leaves_no_trace_of_them()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(0)]
+    public async Task A_clear_takes_the_messages_of_its_grains_along_and_leaves_no_trace_of_them(int states)
     {
         _cluster.Options = static queues => (queues.QueueCount, queues.RetryTime) = (1, TimeSpan.FromMilliseconds(1));
         await _cluster.Redeploy(static silo => AccountCluster.AddIndexes(silo.UseGranaryReminderService()));
@@ -182,9 +201,10 @@ public abstract class ChangeTests(BothServers servers, Product product) : IAsync
         Assert.Equal(2, await scheduler.CountAsync(MemberGrain.Explicit, "era", cancellationToken: Cancellation));
 
         var query = States.Of<List<string>>(_cluster.Grain<IMemberGrain>("erased").GetGrainId());
+        await (states == 0 ? query.ClearAsync(cancellationToken: Cancellation) : Task.CompletedTask);
         var cleared = await query.ClearAsync(new() { IncludesMessages = true }, Cancellation);
 
-        Assert.Equal((1, 0), (cleared.Counts.Changed, await query.CountAsync(Cancellation)));
+        Assert.Equal((states, 0), (cleared.Counts.Changed, await query.CountAsync(Cancellation)));
         Assert.Equal(["erased2", "erased2"], (await _cluster.ListLetters()).Select(static letter => letter.StreamId.GetKeyAsString()));
         var items = await scheduler.ListAsync(cancellationToken: Cancellation).ToListAsync(Cancellation);
         var described = items.Select(static item => $"{item.GetItem<int>()} {item.StreamId.GetKeyAsString()} {item.Id}");
