@@ -13,7 +13,7 @@ internal static class JsonValues
     public static List<Value> Of(ReadOnlyMemory<byte> text)
     {
         var root = JsonElement.Parse(text.Span, Options);
-        var start = text.Span.IndexOf((byte)'{');
+        var start = text.Span.IndexOfAnyExcept(" \t\r\n"u8);
         return [.. Walk(new Value(root, parent: null, name: null, index: 0) { Offset = start })];
     }
 

@@ -59,27 +59,49 @@ internal sealed partial class StateChecks(
         }
 
         var response = $"{_prefix}responses/{id}";
-        var objection = await ObjectionTo(request, key, address.Storage, state.Type, cancellationToken);
+        var value = request.Value.IsEmpty ? await JoinChunks(id, cancellationToken) : request.Value;
+        var objection = await ObjectionTo(value, key, address.Storage, state.Type, cancellationToken);
         await client.Txn().If(When.Exists(request.Key), When.IsMissing(response))
             .Then(Op.Put(response, objection, new PutOptions { LeaseId = request.LeaseId }))
             .CommitAsync(cancellationToken);
     }
 
+    // The console writes them before its request.
+    private async Task<Bytes> JoinChunks(string id, CancellationToken cancellationToken)
+    {
+        var chunks = await client.ReadCurrent(KeyRange.Prefix($"{_prefix}chunks/{id}/"), cancellationToken).ToListAsync(cancellationToken);
+        return chunks.SelectMany(static chunk => chunk.Value.ToArray()).ToArray();
+    }
+
+    // A state with a damaged reference or without its chunks can still be replaced.
+    private static async Task<Bytes> ReadStored(GranaryGrainStorage storage, Bytes key, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await storage.Read(key, cancellationToken))?.Value ?? default;
+        }
+        catch (Exception failure) when (failure is InvalidOperationException or FormatException)
+        {
+            return default;
+        }
+    }
+
     // Empty if there is none.
     private async Task<string> ObjectionTo(
-        KeyValue request, Bytes key, GranaryGrainStorage storage, Type type, CancellationToken cancellationToken)
+        Bytes entered, Bytes key, GranaryGrainStorage storage, Type type, CancellationToken cancellationToken)
     {
+        var stored = await ReadStored(storage, key, cancellationToken);
         List<(StateIndex Index, string Value)> unique = [];
         try
         {
-            if (Call(nameof(GranaryGrainStorage.Deserialize), request.Value) is not { } state)
+            if (Call(nameof(GranaryGrainStorage.Deserialize), entered) is not { } state)
             {
                 return "The grain would get null as its state. Clear the state instead.";
             }
 
             var asRead = (ReadOnlyMemory<byte>)Call(nameof(GranaryGrainStorage.Serialize), state)!;
             var options = services.GetRequiredService<IOptionsMonitor<GranaryGrainStorageOptions>>().Get(storage.Name);
-            if (IgnoredMembers.Objection(options.GrainStorageSerializer, type, request.Value, asRead) is { } ignored)
+            if (IgnoredMembers.Objection(options.GrainStorageSerializer, type, entered, asRead, stored) is { } ignored)
             {
                 return ignored;
             }

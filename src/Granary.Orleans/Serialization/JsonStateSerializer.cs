@@ -51,13 +51,13 @@ internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProv
         return new BinaryData(text);
     }
 
-    public T? Deserialize<T>(BinaryData input) => Read(Describe(typeof(T)), input, skipped: null) is T state ? state : default;
+    public T? Deserialize<T>(BinaryData input) => Read(Describe(typeof(T)), input) is T state ? state : default;
 
-    /// <summary>Returns the members of a text that a read passes over.</summary>
+    /// <summary>Returns the members of an upgraded text in strict JSON that a read passes over, or does not take as they are.</summary>
     public List<SkippedMember> FindSkipped(Type type, ReadOnlyMemory<byte> text)
     {
         List<SkippedMember> skipped = [];
-        Read(Describe(type), text, skipped);
+        LargeStack.Run((state: Describe(type), text, skipped), static call => StateReader.Read(call.state, call.text, call.skipped));
         return skipped;
     }
 
@@ -76,7 +76,7 @@ internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProv
     {
         try
         {
-            Read(state, text, skipped: null);
+            Read(state, text);
         }
         catch (InvalidOperationException failure)
         {
@@ -86,7 +86,7 @@ internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProv
         }
     }
 
-    private static object? Read(StateType state, ReadOnlyMemory<byte> text, List<SkippedMember>? skipped)
+    private static object? Read(StateType state, ReadOnlyMemory<byte> text)
     {
         if (text.Span.Trim(" \t\r\n"u8).IsEmpty)
         {
@@ -95,7 +95,7 @@ internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProv
 
         try
         {
-            return ReadStrict(state, text, skipped);
+            return ReadStrict(state, text);
         }
         catch (InvalidOperationException failure) when (failure.InnerException is JsonException)
         {
@@ -105,12 +105,10 @@ internal sealed class JsonStateSerializer(JsonNetSettings settings, IServiceProv
                 throw;
             }
 
-            return ReadStrict(state, strict, skipped: null);
+            return ReadStrict(state, strict);
         }
     }
 
-    private static object? ReadStrict(StateType state, ReadOnlyMemory<byte> text, List<SkippedMember>? skipped) =>
-        LargeStack.Run(
-            (state, text: StateUpgrade.ApplyAll(state, text), skipped),
-            static call => StateReader.Read(call.state, call.text, call.skipped));
+    private static object? ReadStrict(StateType state, ReadOnlyMemory<byte> text) => LargeStack.Run(
+        (state, text: StateUpgrade.ApplyAll(state, text)), static call => StateReader.Read(call.state, call.text, skipped: null));
 }

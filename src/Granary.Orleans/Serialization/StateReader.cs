@@ -331,4 +331,8 @@ internal sealed partial class StateReader
 /// <summary>A member of a text whose value a read has not used.</summary>
 /// <param name="Offset">Where its value starts.</param>
 /// <param name="IsComputed">Whether its value follows from other members. Otherwise its class has no such member.</param>
-internal readonly record struct SkippedMember(int Offset, bool IsComputed);
+internal readonly record struct SkippedMember(int Offset, bool IsComputed)
+{
+    /// <summary>If the read has taken the value, but it is none of its type: what that type takes.</summary>
+    public string? Expected { get; init; }
+}

@@ -67,7 +67,8 @@ public abstract class ForeignWriterTests(BothServers servers, Product product) :
     [InlineData("""{"Email":"a"}""", null)]
     [InlineData("""{"Email":"free"}""", null)]
     [InlineData("""{"Emial":"free"}""", "^Account has no member at Emial,")]
-    [InlineData("""{ "$id": "1", "email": "free", "Tags": ["x"], "Removed": null }""", null)]
+    [InlineData("""{ "$id": "1", "email": "free", "Tags": ["x"] }""", null)]
+    [InlineData("""{"Blokced":false}""", "^Account has no member at Blokced,")]
     [InlineData("[]", "^The application cannot use this value as Account: [^\n]* Correct the value.$")]
     public async Task The_console_may_not_save_the_unique_value_of_another_or_what_the_grain_would_not_get(string value, string? objection)
     {

@@ -30,11 +30,49 @@ public sealed class CorrectedTextTests
         Assert.Null(ObjectionTo<Graphs.Shapes.Scaled>(text, "40,\"_age\":41", "50,\"_age\":51"));
     }
 
+    [Theory]
+    [InlineData("250", "12.99", "^Cents takes a whole number, but has 12.99")]
+    [InlineData("250", "true", "^Cents takes a number")]
+    [InlineData("250", "12.0", null)]
+    [InlineData("false", "5", "^IsPaid takes true or false")]
+    [InlineData("\"Day\":1", "\"Day\":99", "^Day takes one of \"Sunday\", ")]
+    [InlineData("\"Day\":1", "\"Day\":\"Friday\"", null)]
+    [InlineData("\"Targets\":0", "\"Targets\":5", null)]
+    [InlineData("\"a\":7", "\"a\":7.5", "^Seats.a takes a whole number")]
+    [InlineData("\"a\":7", "\"a\":7,\"A\":8", null)]
+    [InlineData("250", "250,\"Blokced\":false", "^Ticket has no member at Blokced")]
+    [InlineData("250", "250,\"Cents\":1", "^Cents occurs twice")]
+    [InlineData("250", "250,\"cents\":1", "^Ticket has no member at cents")]
+    [InlineData("\"Later\":3", "\"Later\":4", "^Ticket has no member at Later")]
+    public void A_value_must_be_one_of_its_type_unless_it_is_stored_already(string before, string after, string? objection)
+    {
+        const string Text = """{"Cents":250,"IsPaid":false,"Day":1,"Targets":0,"Seats":{"a":7},"Later":3}""" + "\n";
+
+        Assert.Matches(objection ?? "^$", ObjectionTo<Ticket>(Text, before, after) ?? "");
+    }
+
+    [Fact]
+    public void A_list_is_checked_too() =>
+        Assert.StartsWith("[1] takes a whole number", ObjectionTo<List<long>>("[1,2]\n", "2", "2.5"), StringComparison.Ordinal);
+
     private static string? ObjectionTo<T>(string text, string before, string after)
     {
         Assert.Contains(before, text, StringComparison.Ordinal);
         var entered = text.Replace(before, after, StringComparison.Ordinal);
         var rewritten = Ours.Serialize(Ours.Deserialize<T>(new BinaryData(entered)));
-        return IgnoredMembers.Objection(Ours, typeof(T), entered, rewritten.ToMemory());
+        return IgnoredMembers.Objection(Ours, typeof(T), entered, rewritten.ToMemory(), text);
+    }
+
+    internal sealed class Ticket
+    {
+        public long Cents { get; set; }
+
+        public bool IsPaid { get; set; }
+
+        public DayOfWeek Day { get; set; }
+
+        public AttributeTargets Targets { get; set; }
+
+        public Dictionary<string, long> Seats { get; set; } = [];
     }
 }

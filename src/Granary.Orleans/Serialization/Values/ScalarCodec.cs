@@ -118,6 +118,23 @@ internal sealed class ScalarCodec : TypeCodec
             return wrapped;
         }
 
+        if (reader.Skipped is null)
+        {
+            return ReadPlain(ref json, reader, header);
+        }
+
+        var entered = json;
+        var value = ReadPlain(ref json, reader, header);
+        if (ExactScalars.ExpectedInstead(entered, value) is { } expected)
+        {
+            reader.Skipped.Add(new SkippedMember(reader.OffsetOf(entered), IsComputed: false) { Expected = expected });
+        }
+
+        return value;
+    }
+
+    private object? ReadPlain(ref Utf8JsonReader json, StateReader reader, in Header header)
+    {
         if (json.TokenType == _token && _parse(ref json) is { } value)
         {
             // A later release may have widened the member.
