@@ -82,7 +82,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         var isHeld = 0;
         var held = new TaskCompletionSource();
         var signedIn = new TaskCompletionSource();
-        await page.RouteAsync("**/v3/auth/user/get", async route =>
+        await page.RouteAsync("**/v3/granary/whoami", async route =>
         {
             if (Interlocked.Exchange(ref isHeld, 1) != 0)
             {

@@ -27,6 +27,9 @@ public sealed class ApplicationTests(Browser browser) : ConsoleTest(browser)
         await Expect(Rows(page, "Reminders")).ToHaveTextAsync([new Regex(@"^cart/<b>annexpiry60 sin 5\d min")]);
         await Expect(Rows(page, "Queues")).ToHaveTextAsync([new Regex(@"^queue \dgranary-queues2\d+ B\d+ s ago$")]);
 
+        await Expect(Rows(page, "Failing deliveries")).ToHaveTextAsync([new Regex("^orders/bobshipping/bob.*Exception")]);
+        await Expect(Rows(page, "Subscriber classes").Filter(new() { HasText = "ShippingGrain" })).ToContainTextAsync("Failing");
+
         await Rows(page, "Queues").GetByRole(AriaRole.Link).ClickAsync();
         await Expect(Rows(page, "Entries").Filter(new() { HasText = "orders/bobOrder (“tea”, " })).ToHaveCountAsync(2);
 

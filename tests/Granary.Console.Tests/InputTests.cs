@@ -107,6 +107,57 @@ public sealed class InputTests(Browser browser) : ConsoleTest(browser)
         await Button(page, "Save").ClickAsync();
 
         await Expect(Dialog(page).GetByLabel("Differences").Locator(".gone, .new")).ToHaveTextAsync(["− theirs", "+ mine"]);
+        await Editor(page).FillAsync($"{start}later");
+        await Expect(Dialog(page).GetByLabel("Differences").Locator(".new")).ToHaveTextAsync("+ later");
+        await Respond(page, accepts: false, () => Button(page, "Use current value").ClickAsync());
+        await Expect(Editor(page)).ToHaveValueAsync($"{start}later");
+    }
+
+    [Fact]
+    public async Task What_is_typed_during_a_save_stays_and_a_lost_response_is_no_conflict()
+    {
+        await Put(("k", "stored"));
+        var page = await Open("#/keys?key=k");
+        await Edit(page, "first");
+        var writes = 0;
+        await page.RouteAsync("**/v3/kv/txn", async route =>
+        {
+            var response = await route.FetchAsync();
+            var write = route.Request.PostData!.Contains("request_put", StringComparison.Ordinal) ? ++writes : 0;
+            await (write == 1 ? Editor(page).FillAsync("second") : Task.CompletedTask);
+            await route.FulfillAsync(write == 2 ? new() { Status = 500, Body = "{}" } : new() { Response = response });
+        });
+
+        await Button(page, "Save").ClickAsync();
+        await page.GetByText("What you have typed since then is not saved.").WaitForAsync();
+        await Button(page, "Save").ClickAsync();
+        await Expect(Dialog(page)).ToContainTextAsync("HTTP status 500");
+        await Button(page, "Save").ClickAsync();
+
+        await Expect(Dialog(page)).ToHaveCountAsync(0);
+        Assert.Equal("second", (await Client.GetAsync("k", cancellationToken: Cancellation))!.Value.ToString());
+        await page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });
+    }
+
+    [Fact]
+    [Needs(Need.Etcd)]
+    public async Task A_form_outlasts_its_session_and_takes_a_password_twice()
+    {
+        await Users();
+        var page = await Open("#/access");
+        await SignIn(page, "root", "roots");
+        await Button(page, "Add user").ClickAsync();
+        await Dialog(page).GetByLabel("Name").FillAsync("bob");
+        await Dialog(page).GetByLabel("Password").FillAsync("one");
+        await Dialog(page).GetByLabel("Repeat it").FillAsync("two");
+        await Button(Dialog(page), "Add").ClickAsync();
+        await Expect(Dialog(page)).ToContainTextAsync("The two passwords differ");
+
+        await Tool.Etcdctl(Server, Cancellation, "--user=root:roots", "auth", "disable");
+        await Tool.Etcdctl(Server, Cancellation, "auth", "enable");
+
+        await Expect(Dialog(page)).ToHaveCountAsync(2);
+        await Expect(Dialog(page).GetByLabel("Name", new() { Exact = true })).ToHaveValueAsync("bob");
     }
 
     [Fact]

@@ -29,10 +29,13 @@ public sealed class OperationTests(Browser browser) : ConsoleTest(browser)
         await Button(page, "Correct").ClickAsync();
         var editor = Dialog(page).Locator("textarea");
         var stored = await editor.InputValueAsync();
-        await editor.FillAsync(stored.Replace("\"Cents\":250", "\"Cents\":\"many\"", StringComparison.Ordinal));
+        await editor.FillAsync(stored.Replace("\"Cents\": 250", "\"Cents\": \"many\"", StringComparison.Ordinal));
         await Button(Dialog(page), "Save").ClickAsync();
         await Expect(Dialog(page)).ToContainTextAsync("cannot use this value as Cart");
-        await editor.FillAsync(Regex.Replace(stored, "\"Cents\":250", "\"Cents\":900").Replace("tea", "rum", StringComparison.Ordinal));
+        await editor.FillAsync(stored.Replace("\"Cents\": 250", "\"Cents\": 12.99", StringComparison.Ordinal));
+        await Button(Dialog(page), "Save").ClickAsync();
+        await Expect(Dialog(page)).ToContainTextAsync("Order.Cents takes a whole number");
+        await editor.FillAsync(Regex.Replace(stored, "\"Cents\": 250", "\"Cents\": 900").Replace("tea", "rum", StringComparison.Ordinal));
         await Button(Dialog(page), "Save").ClickAsync();
         await Responds("/carts/ann", """["rum"]""");
         await Responds("/carts?minCents=800", """{"ann":900}""");
@@ -64,10 +67,16 @@ public sealed class OperationTests(Browser browser) : ConsoleTest(browser)
         Assert.Contains("\"HeartbeatTimeoutSeconds\":90", origins.KeyValues.Single().Value.ToString(), StringComparison.Ordinal);
 
         var letters = Rows(page, "Dead letters of granary-queues");
-        await page.GetByLabel("Search Dead letters").FillAsync("2: 500 (");
+        await page.GetByLabel("Search Dead letters").FillAsync("xception");
+        await Button(page, "Deliver matches again").ClickAsync();
+        await Expect(Dialog(page)).ToContainTextAsync("Found 0 letters");
+        await Expect(Button(Dialog(page), "Deliver again")).ToBeDisabledAsync();
+        await Button(Dialog(page), "Cancel").ClickAsync();
+        await page.GetByLabel("Search Dead letters").FillAsync("cents: 500 ");
         await Expect(letters).ToHaveCountAsync(1);
         await letters.Locator("summary").First.ClickAsync();
-        await Expect(letters).ToContainTextAsync("2: 500");
+        await Expect(letters).ToContainTextAsync("Cents: 500");
+        await Expect(letters).ToContainTextAsync("shipping/ann");
         await Client.DeleteAsync(KeyRange.Prefix($"{Shop.States}shipping/"), cancellationToken: Cancellation);
         await Button(page, "Deliver matches again").ClickAsync();
         await Button(Dialog(page), "Deliver again").ClickAsync();

@@ -23,6 +23,7 @@ public sealed class ScheduledItemsTests(Browser browser) : ConsoleTest(browser)
             .UseGranaryClustering()
             .ConfigureEndpoints(System.Net.IPAddress.Loopback, LoopbackPorts.Take(), gatewayPort: 0)
             .Configure<ClusterOptions>(static cluster => cluster.ClusterId = cluster.ServiceId = "post")
+            .AddGranaryGrainStorageAsDefault()
             .AddGranaryGrainStorage("PubSubStore")
             .AddGranaryQueueStreams("mail"));
         using var host = builder.Build();
@@ -41,6 +42,9 @@ public sealed class ScheduledItemsTests(Browser browser) : ConsoleTest(browser)
         var rows = Rows(page, "Scheduled items of mail");
         await Expect(rows).ToHaveTextAsync(
             [new Regex(@"^mails/ann“sooner”in 5\d min"), new Regex("^mails/ann“later”follow/upin 3 d 11 h$")]);
+        await page.GetByLabel("Search Scheduled items").FillAsync("Follow");
+        await Expect(rows).ToHaveTextAsync([new Regex("^mails/ann“later”")]);
+        await page.GetByLabel("Search Scheduled items").FillAsync("");
         await scheduler.CancelAsync(stream, "follow/up", Cancellation);
         await Expect(rows).ToHaveCountAsync(1);
         await host.StopAsync(Cancellation);

@@ -25,6 +25,6 @@ public sealed class StreamsTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(rows).ToHaveCountAsync(2);
         await Button(row, "Skip revision").ClickAsync();
         await Button(Dialog(page), "Skip").ClickAsync();
-        await page.GetByText("No running member reports a subscription.").WaitForAsync();
+        await page.GetByText("No subscriber starts with this.").WaitForAsync();
     }
 }

@@ -47,6 +47,12 @@ internal sealed record IndexRecord
     /// <summary>The kind of each part of the index's values, once a silo has seen one.</summary>
     public string Kinds { get; init; } = "";
 
+    /// <summary>With this and <see cref="Enums"/>, the console encodes what its user searches for.</summary>
+    public bool IgnoresCase { get; init; }
+
+    /// <summary>For each part of the values, the numbers of its enum by their names; null if no part is an enum.</summary>
+    public Dictionary<string, string>[]? Enums { get; init; }
+
     public DateTimeOffset CreatedAt { get; init; }
 
     /// <summary>When a silo with this definition has last saved the record.</summary>
@@ -141,6 +147,8 @@ internal sealed record IndexRecord
         {
             Fingerprint = IsOf(index) ? Fingerprint : index.Fingerprint,
             Kinds = hasKinds || index.Kinds is "" ? Kinds : index.Kinds,
+            IgnoresCase = index.IgnoresCase,
+            Enums = index.Enums,
             CreatedAt = CreatedAt == default ? now : CreatedAt,
             UsedAt = now,
         };

@@ -55,22 +55,32 @@ internal static class IndexValues
     }
 
     /// <summary>Whether a selector's result of this type may be a value, or a collection of values.</summary>
-    public static bool MayTake(Type type)
+    public static bool MayTake(Type type) =>
+        PartTypesOf(type).All(static part => part == typeof(object) || part.IsAbstract || IsPlain(part) || IdPropertyOf(part) is not null);
+
+    /// <summary>Returns the numbers by name for each part of a selector's result; none for a part that is not an enum.</summary>
+    public static Dictionary<string, string>[] EnumsOf(Type type)
+    {
+        return [.. PartTypesOf(type).Select(static part => NumbersOf(Nullable.GetUnderlyingType(part) ?? part))];
+
+        static Dictionary<string, string> NumbersOf(Type part) =>
+            part.IsEnum ? Enum.GetNames(part).ToDictionary(static name => name, name => $"{Enum.Parse(part, name):D}") : [];
+    }
+
+    private static IEnumerable<Type> PartTypesOf(Type type)
     {
         var collection = type.GetInterfaces().Append(type)
             .FirstOrDefault(static one => one.IsConstructedGenericType && one.GetGenericTypeDefinition() == typeof(IEnumerable<>));
         if (collection is null && type.IsAssignableTo(typeof(IEnumerable)))
         {
-            return true;
+            return [];
         }
 
         var value = collection is null || IsPlain(type) ? type : collection.GenericTypeArguments[0];
-        return ItemsOf(Nullable.GetUnderlyingType(value) ?? value).All(MayBePart);
+        return ItemsOf(Nullable.GetUnderlyingType(value) ?? value);
 
         static IEnumerable<Type> ItemsOf(Type value) =>
             value.IsAssignableTo(typeof(ITuple)) && value.IsGenericType ? value.GenericTypeArguments.SelectMany(ItemsOf) : [value];
-
-        static bool MayBePart(Type part) => part == typeof(object) || part.IsAbstract || IsPlain(part) || IdPropertyOf(part) is not null;
     }
 
     /// <exception cref="ArgumentException">The value has another type, or is too long.</exception>

@@ -29,6 +29,9 @@ internal sealed class StateIndex : IStateCoverage
 
     public required bool IgnoresCase { get; init; }
 
+    /// <inheritdoc cref="IndexRecord.Enums"/>
+    public Dictionary<string, string>[]? Enums { get; private init; }
+
     /// <summary>A hash of the selector's code, the options, and the versions of the states' upgrades.</summary>
     public string Fingerprint { get; private set; } = "";
 
@@ -69,6 +72,7 @@ internal sealed class StateIndex : IStateCoverage
             IgnoresCase = ignoreCase,
             Fingerprint = Hash(FormattableString.Invariant($"{isUnique} {ignoreCase} {version} {code.Description}"), bytes: 8),
             LeastValue = leastValue,
+            Enums = code.ResultTypes.Select(IndexValues.EnumsOf).FirstOrDefault(static parts => parts.Any(static names => names.Count > 0)),
         };
         if (Array.Find(code.ResultTypes, static type => !IndexValues.MayTake(type)) is { } unsupported)
         {

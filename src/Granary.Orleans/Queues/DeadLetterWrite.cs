@@ -11,12 +11,13 @@ internal sealed partial class DeadLetterWrite
     private readonly QueueServices _services;
     private readonly StoredEntry _letter;
 
-    public DeadLetterWrite(QueueServices services, QueuedMessage message, Guid subscription, string error)
+    public DeadLetterWrite(QueueServices services, QueuedMessage message, Guid subscription, string error, GrainId? subscriber = null)
     {
         _services = services;
         _letter = new StoredEntry(message.Stream, [message.Stored])
         {
             Subscription = subscription,
+            Subscriber = subscriber?.ToString(),
             FailedAt = DateTimeOffset.UtcNow,
             Error = error[..Math.Min(error.Length, MaxErrorLength)],
         };

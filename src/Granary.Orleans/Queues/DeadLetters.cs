@@ -51,7 +51,7 @@ public sealed class DeadLetters
         }
 
         var letter = _services.Serializer.Deserialize<StoredEntry>(found.Value.Span)!;
-        var value = _services.Serializer.SerializeToArray(letter with { FailedAt = null, Error = null });
+        var value = _services.Serializer.SerializeToArray(letter with { FailedAt = null, Error = null, Subscriber = null });
         var charge = Charge.Of(letter.Stream, value.Length);
         var queue = _services.Layout.QueueOf(letter.Stream);
         if (await _services.Limits.TryAdmitToQueue(queue, letter.Stream, charge, depth: 0) is { } refusal)

@@ -20,6 +20,10 @@ internal sealed record StoredEntry([property: Id(0)] StreamId Stream, [property:
     /// <summary>The time of an item that is not in its queue yet.</summary>
     [Id(5)]
     public DateTimeOffset? DueAt { get; init; }
+
+    /// <summary>In a dead letter, the ID of the grain that has failed, if that is known.</summary>
+    [Id(6)]
+    public string? Subscriber { get; init; }
 }
 
 /// <summary>The items of one call. They stay serialized until delivery, so the queue's silo needs none of their types.</summary>

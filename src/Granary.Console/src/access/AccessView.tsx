@@ -43,7 +43,9 @@ async function load(name: string | null, signal: AbortSignal): Promise<Access> {
 export function AccessView() {
   const { user: name } = useStore(session);
   const { readOnly } = useStore(settings);
-  const { value, error, reload } = useLoad((signal) => load(name, signal), [name]);
+
+  // The value and its open forms outlast a session. Another user gets a new view.
+  const { value, error, reload } = useLoad((signal) => load(name, signal), [], { again: name });
   const canEdit = !readOnly && value?.isAll === true;
   return (
     <div class="page">

@@ -23,13 +23,10 @@ export async function user(name: string, signal?: AbortSignal): Promise<User> {
 /** Whether a name belongs to an identity provider's user or group, for which a stored user without a password is a rule. */
 export const isExternal = (name: string): boolean => settings.value.providers !== undefined && /^oidc(-group)?:/.test(name);
 
-/** The signed-in user. An external identity has the roles of all rules that match it. */
+/** The signed-in user with the roles that apply now. If authentication has been disabled since the sign-in, it has full access. */
 export async function ownUser(name: string, signal?: AbortSignal): Promise<User> {
-  if (!isExternal(name)) {
-    return user(name, signal);
-  }
-  const { roles } = await call<{ roles?: string[] }>('/v3/granary/whoami', {}, signal);
-  return { name, roles: roles ?? [] };
+  const { auth_enabled, roles } = await call<{ auth_enabled?: boolean; roles?: string[] }>('/v3/granary/whoami', {}, signal);
+  return { name, roles: auth_enabled ? (roles ?? []) : [rootRole] };
 }
 
 /** Whether the signed-in user has the root role. Without a sign-in there is no authentication, and everyone has full access. */

@@ -145,6 +145,11 @@ const isOfProxy = (answer: Response): boolean =>
 // What the gateway says to a certificate that names a user.
 const certificateRefusal = /^CommonName of client sending a request against gateway/;
 
+interface Refusal {
+  message?: unknown;
+  code?: number;
+}
+
 async function refusalOf(answer: Response): Promise<ApiError> {
   const body = await answer.text();
   if (certificateRefusal.test(body)) {
@@ -156,7 +161,9 @@ async function refusalOf(answer: Response): Promise<ApiError> {
   }
   const unexpected = `The server or a proxy in front of it responded with HTTP status ${answer.status}. Its log has the reason.`;
   try {
-    const { message, code = 2 } = JSON.parse(body) as { message?: unknown; code?: number };
+    // A streaming method has its refusal inside an object.
+    const parsed = JSON.parse(body) as Refusal & { error?: Refusal | string };
+    const { message, code = 2 } = typeof parsed.error === 'object' ? parsed.error : parsed;
     return new ApiError(typeof message === 'string' ? message : unexpected, code);
   } catch {
     const isSentence = answer.headers.get('Content-Type')?.startsWith('text/plain') && body.trim() !== '';

@@ -92,13 +92,21 @@ export const counts = async (of: Range[], revision: Int64 | null, signal?: Abort
 /** What came of a write that holds only if nobody else has written in between. */
 export type Outcome = { isDone: true; revision: Int64 } | { isDone: false; theirs: KeyValue | null };
 
+export const unchanged = (key: Bytes, modRevision: Int64): object =>
+  ({ key: toBase64(key), target: 'MOD', result: 'EQUAL', mod_revision: modRevision });
+
+export const putOf = (key: Bytes, value: Bytes): object => ({ request_put: { key: toBase64(key), value: toBase64(value) } });
+
 /** Runs operations in one txn if a key is still of that revision. */
-export const guarded = async (key: Bytes, modRevision: Int64, ...operations: object[]): Promise<Outcome> => {
-  const base64 = toBase64(key);
+export const guarded = (key: Bytes, modRevision: Int64, ...operations: object[]): Promise<Outcome> =>
+  commit(key, [unchanged(key, modRevision)], operations);
+
+/** Runs operations in one txn if all conditions hold. Otherwise it reads the key. */
+export const commit = async (key: Bytes, conditions: object[], operations: object[]): Promise<Outcome> => {
   const response = await call<TxnResponse>('/v3/kv/txn', {
-    compare: [{ key: base64, target: 'MOD', result: 'EQUAL', mod_revision: modRevision }],
+    compare: conditions,
     success: operations,
-    failure: [{ request_range: { key: base64 } }],
+    failure: [{ request_range: { key: toBase64(key) } }],
   });
   if (response.succeeded) {
     return { isDone: true, revision: response.header.revision };

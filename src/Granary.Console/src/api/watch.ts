@@ -6,6 +6,8 @@ import type { Int64, WatchResponse } from './types';
 // gRPC's code for what may well be served a little later.
 const unavailable = 14;
 
+const heartbeatInterval = 5000;
+
 export interface Change {
   key: Bytes;
   isDelete: boolean;
@@ -21,6 +23,8 @@ export interface WatchFollower {
   /** What was up to here is not known any more: changes have been missed. */
   onCompacted: (revision: Int64) => void;
   onError: (error: Error) => void;
+  /** The connection has fallen silent, and is replaced. */
+  onSilent?: () => void;
   /** All changes up to this revision have been delivered. */
   onProgress?: (revision: Int64) => void;
 }
@@ -38,6 +42,10 @@ export class Watch {
   private failures = 0;
   private unfollow: () => void;
 
+  // A proxy can stop forwarding without closing the connection.
+  private readonly heartbeat = setInterval(() => this.beat(), heartbeatInterval);
+  private awaitsResponse = false;
+
   constructor(
     private readonly of: Range,
     from: Int64 | null,
@@ -52,6 +60,7 @@ export class Watch {
   close(): void {
     this.isOver = true;
     this.unfollow();
+    clearInterval(this.heartbeat);
     this.drop();
   }
 
@@ -62,7 +71,18 @@ export class Watch {
     }
   }
 
+  private beat(): void {
+    if (this.socket && this.awaitsResponse) {
+      this.follower.onSilent?.();
+      this.connect();
+    } else if (this.socket) {
+      this.awaitsResponse = true;
+      this.requestProgress();
+    }
+  }
+
   private drop(): void {
+    this.awaitsResponse = false;
     const socket = this.socket;
     this.socket = null;
     if (socket?.readyState === WebSocket.CONNECTING) {
@@ -107,6 +127,7 @@ export class Watch {
   }
 
   private take({ result, error }: { result?: WatchResponse; error?: { message: string; code: number } }): void {
+    this.awaitsResponse = false;
     if (error?.code === unavailable) {
       // The server stops, or has lost the others.
       this.goOnLater();

@@ -8,10 +8,12 @@ import { useLoad } from '../ui/load';
 import { PageHead } from '../ui/PageHead';
 import { go, link } from '../ui/route';
 import { DeadLetters } from './DeadLetters';
+import { FailingDeliveries, failuresOf } from './FailingDeliveries';
 import { Grains } from './Grains';
 import { GrainTypes } from './GrainTypes';
 import { Indexes } from './Indexes';
 import { IndexSearch } from './IndexSearch';
+import { modelOf } from './model';
 import { MoveProgress } from './MoveProgress';
 import { nameOf, root } from './names';
 import { QueueEntries, Queues } from './Queues';
@@ -20,6 +22,8 @@ import { Reminders } from './Reminders';
 import { Scheduled } from './Scheduled';
 import { Silos } from './Silos';
 import { Subscribers } from './Subscribers';
+
+const modelInterval = 60_000;
 
 interface Applications {
   readable: Span[];
@@ -37,7 +41,9 @@ export function ApplicationView({ params }: { params: URLSearchParams }) {
   const detail = states || queue || index;
   const named = detail || wanted || '';
   const service = value?.services.find((folder) => named.startsWith(folder)) ?? value?.services[0] ?? root;
-  const source = value && { service, clusters: value.clusters, readable: value.readable, refreshes };
+  const loadModel = async (signal: AbortSignal) => value && modelOf(service, value.readable, signal);
+  const model = useLoad(loadModel, [service, value === null], { again: refreshes, interval: modelInterval });
+  const source = value && model.value && { service, clusters: value.clusters, readable: value.readable, model: model.value, refreshes };
   const refresh = (): void => setRefreshes((count) => count + 1);
   return (
     <div class="page">
@@ -53,7 +59,7 @@ export function ApplicationView({ params }: { params: URLSearchParams }) {
         )}
         {detail && <a href={link('application', { service: show(service) })}>Overview</a>}
       </PageHead>
-      <Failure error={error} />
+      <Failure error={error ?? model.error} />
       {value && !value.isComplete && <p class="notice">Only the first {maxFolders} folders below {root} are read.</p>}
       {source && states && <Grains key={states} source={source} folder={states} selected={key || null} />}
       {source && !states && queue && <QueueEntries key={queue} source={source} folder={queue} />}
@@ -68,12 +74,15 @@ const showService = (service: string): void => go('application', { service });
 function Overview({ source, applications, onChanged }: { source: Source; applications: Applications; onChanged: () => void }) {
   const providers = (signal: AbortSignal) => foldersOf(`${source.service}queues/`, source.readable, signal);
   const { value, error } = useLoad(providers, [], { again: source.refreshes });
+  const failures = useLoad((signal) => failuresOf(source, signal), [], { again: source.refreshes });
   const { services, clusters } = applications;
   if (services.length + clusters.length === 0) {
     return <p class="empty">No Orleans application has keys that you may read. Its providers store them below {root}.</p>;
   }
   return (
     <>
+      <Failure error={failures.error} />
+      {failures.value && <FailingDeliveries failures={failures.value} model={source.model} />}
       <Silos source={source} />
       <MoveProgress source={source} />
       <div class="halves">
@@ -81,7 +90,7 @@ function Overview({ source, applications, onChanged }: { source: Source; applica
         <Reminders source={source} />
       </div>
       <Indexes source={source} />
-      <Subscribers source={source} />
+      <Subscribers source={source} failing={failures.value?.oldest ?? []} />
       <Failure error={error} />
       {value && <Queues source={source} providers={value} />}
       <Scheduled source={source} />
@@ -99,7 +108,7 @@ async function discover(signal: AbortSignal): Promise<Applications> {
   const having = (...names: string[]): Bytes[] => folders.filter((folder) => names.some((name) => parts.includes(`${folder}${name}/`)));
   return {
     readable,
-    services: having('storage', 'reminders', 'queues', 'indexes', 'move'),
+    services: having('storage', 'reminders', 'queues', 'indexes', 'move', 'failures'),
     clusters: having('membership'),
     isComplete: folders.length < maxFolders,
   };

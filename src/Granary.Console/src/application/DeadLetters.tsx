@@ -6,9 +6,10 @@ import { announce } from '../ui/Announcer';
 import { Confirm, Failure } from '../ui/Dialog';
 import { plural } from '../ui/format';
 import { useLoad } from '../ui/load';
+import { useSearch } from '../ui/search';
 import { useStore } from '../ui/store';
 import { Figures } from '../usage/Figures';
-import { entriesOf, letterFilter, type Entry } from './entries';
+import { entriesOf, entryFilter, type Entry } from './entries';
 import { EntryCells } from './EntryCells';
 import { nameOf } from './names';
 import { Pages } from './Pages';
@@ -19,7 +20,7 @@ import { Search } from './Search';
 import { Time } from './Time';
 
 const pageSize = 10;
-const changedMeanwhile = 'Another client has redelivered, changed or deleted this letter. Refresh the list.';
+const changedMeanwhile = 'An earlier attempt or another client has redelivered, changed or deleted this letter. Refresh the list.';
 
 type Action = 'Deliver again' | 'Delete';
 
@@ -27,13 +28,14 @@ type Action = 'Deliver again' | 'Delete';
 export function DeadLetters({ source, provider, onChanged }: { source: Source; provider: Bytes; onChanged: () => void }) {
   const [asked, setAsked] = useState<{ action: Action; letter: Entry } | null>(null);
   const [isAskedForAll, setAskedForAll] = useState(false);
-  const [search, setSearch] = useState('');
+  const label = `Dead letters of ${nameOf(provider)}`;
+  const { typed, wanted: search, onInput } = useSearch(label);
   const prefix = `${provider}dead/`;
   const { value: total, error } = useLoad((signal) => countOf(prefix, source.readable, signal), [], { again: source.refreshes });
   const empty = search === '' ? 'There are no dead letters.' : 'No dead letter matches.';
-  const filter = letterFilter(search);
+  const filter = entryFilter(search, source.model);
+  const load = (keys: Bytes[], signal: AbortSignal) => entriesOf(keys, source.model, signal);
   const { readOnly } = useStore(settings);
-  const label = `Dead letters of ${nameOf(provider)}`;
   const run = async (action: Action, letter: Entry): Promise<void> => {
     await (action === 'Delete' ? remove(letter) : redeliver(source, provider, letter));
     announce(action === 'Delete' ? 'Dead letter deleted' : 'Dead letter returned to its queue');
@@ -47,7 +49,7 @@ export function DeadLetters({ source, provider, onChanged }: { source: Source; p
         </h3>
         {Boolean(total) && <span class="quiet">{plural(total ?? 0, 'letter')} in total</span>}
         <span class="spread" />
-        <Search label={`Search ${label}`} placeholder="Stream, content or exception" value={search} onInput={setSearch} />
+        <Search label={`Search ${label}`} placeholder="Stream, content or exception" value={typed} onInput={onInput} />
         {!readOnly && Boolean(total) && (
           <button type="button" class="small" onClick={() => setAskedForAll(true)}>
             {search === '' ? 'Deliver all again' : 'Deliver matches again'}
@@ -55,9 +57,9 @@ export function DeadLetters({ source, provider, onChanged }: { source: Source; p
         )}
       </div>
       <Failure error={error} />
-      <Pages key={search} source={source} prefix={prefix} size={pageSize} matchesValue={filter} load={entriesOf} empty={empty}>
+      <Pages key={search} source={source} prefix={prefix} size={pageSize} matchesValue={filter} load={load} empty={empty}>
         {(letters) => (
-          <Figures label={label} texts={['Stream', 'Items', 'Exception']} figures={['Failed']} hasActions={!readOnly}>
+          <Figures label={label} texts={['Stream', 'Items', 'Subscriber', 'Exception']} figures={['Failed']} hasActions={!readOnly}>
             {letters.map((letter) => (
               <Row key={letter.stored.key} letter={letter} onAsk={readOnly ? null : (action) => setAsked({ action, letter })} />
             ))}
@@ -85,6 +87,9 @@ export function DeadLetters({ source, provider, onChanged }: { source: Source; p
 const Row = ({ letter, onAsk }: { letter: Entry; onAsk: ((action: Action) => void) | null }) => (
   <tr>
     <EntryCells entry={letter} />
+    <td class="wrapping">
+      <bdi>{letter.subscriber}</bdi>
+    </td>
     <td class="wrapping">
       {letter.error === null ? (
         <span class="quiet">Not recorded</span>

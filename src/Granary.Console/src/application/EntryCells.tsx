@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { show } from '../api/bytes';
 import { number } from '../ui/format';
 import { link } from '../ui/route';
-import { contentOf, summaryOf } from './content';
+import { summaryOf, textOf } from './content';
 import type { Entry } from './entries';
 
 const maxSummaries = 5;
@@ -19,18 +19,18 @@ export const EntryCells = ({ entry }: { entry: Entry }) => (
   </>
 );
 
-function Items({ entry: { items, itemCount } }: { entry: Entry }) {
+function Items({ entry: { items } }: { entry: Entry }) {
   const [isOpen, setOpen] = useState(false);
   const summaries = items.slice(0, maxSummaries).map(summaryOf);
   return (
     <details class="items" onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>
         <bdi>{summaries.join(', ')}</bdi>
-        {itemCount > summaries.length && <span class="quiet"> and {number(itemCount - summaries.length)} more</span>}
+        {items.length > summaries.length && <span class="quiet"> and {number(items.length - summaries.length)} more</span>}
       </summary>
       {isOpen && (
         <pre class="value" dir="ltr">
-          {items.map((item) => contentOf(item)).join('\n')}
+          {items.map((item) => textOf(item)).join('\n')}
         </pre>
       )}
     </details>

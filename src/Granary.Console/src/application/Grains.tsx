@@ -1,8 +1,9 @@
-import { useState } from 'preact/hooks';
 import { parse, show, type Bytes } from '../api/bytes';
 import { useLoad } from '../ui/load';
 import { link } from '../ui/route';
+import { useSearch } from '../ui/search';
 import { GrainState } from './GrainState';
+import { grainKeyOf, keyKindOf } from './model';
 import { spellingsOf } from './names';
 import { Pages } from './Pages';
 import { mayRead, valuesOf, type Source } from './reading';
@@ -12,26 +13,33 @@ const pageSize = 15;
 
 /** The grains of one type that have a state, beside the state of the selected one. */
 export function Grains({ source, folder, selected }: { source: Source; folder: Bytes; selected: Bytes | null }) {
-  const [search, setSearch] = useState('');
-  const type = show(folder.split('/').at(-2) ?? '');
-  const grainKeyOf = (key: Bytes): string => show(key.slice(folder.length, -stateSuffix.length));
+  const { typed, wanted, onInput } = useSearch('grains');
+  const type = folder.split('/').at(-2) ?? '';
+  const kind = keyKindOf(source.model, type);
+  const keyOf = (key: Bytes): string => grainKeyOf(source.model, type, key.slice(folder.length, -stateSuffix.length));
+  const start = folder + startOf(parse(wanted), kind);
+
+  // The digits of an integer are no prefix of its ID.
+  const isWhole = kind === 'integer' && /^-?\d+$/.test(wanted);
+  const matches = (key: Bytes): boolean => key.endsWith(stateSuffix) && (!isWhole || '/+'.includes(key.charAt(start.length)));
   const item = (key: Bytes) => (
     <li key={key}>
       <a href={link('application', { states: show(folder), key: show(key) })} aria-current={key === selected ? 'true' : undefined}>
-        <bdi>{grainKeyOf(key) || '(empty key)'}</bdi>
+        <bdi>{keyOf(key) || '(empty key)'}</bdi>
       </a>
     </li>
   );
-  const { value: respelled } = useLoad((signal) => otherSpellings(source, folder, parse(search), signal), [search]);
+  const loadRespelled = async (signal: AbortSignal) => (kind ? [] : otherSpellings(source, folder, parse(wanted), signal));
+  const { value: respelled } = useLoad(loadRespelled, [wanted]);
   return (
     <div class="grains">
       <section aria-labelledby="grains">
         <h3 id="grains">
-          Grains of <bdi>{type}</bdi>
+          Grains of <bdi>{show(type)}</bdi>
         </h3>
         <label class="pair">
-          <span>Key starts with</span>
-          <input dir="auto" spellcheck={false} value={search} onInput={(event) => setSearch(event.currentTarget.value)} />
+          <span>{kind === 'integer' ? 'Key' : 'Key starts with'}</span>
+          <input dir="auto" spellcheck={false} value={typed} onInput={(event) => onInput(event.currentTarget.value)} />
         </label>
         {respelled && respelled.length > 0 && (
           <>
@@ -40,13 +48,13 @@ export function Grains({ source, folder, selected }: { source: Source; folder: B
           </>
         )}
         <Pages
-          key={search}
+          key={wanted}
           source={source}
-          prefix={folder + parse(search)}
+          prefix={start}
           size={pageSize}
-          matches={(key) => key.endsWith(stateSuffix)}
+          matches={matches}
           load={(keys) => Promise.resolve(keys)}
-          empty="No grain with a state has a key that starts with this."
+          empty="No grain with a state has such a key."
         >
           {(keys) => (
             <ul class="list" aria-label="Grain keys">
@@ -58,10 +66,21 @@ export function Grains({ source, folder, selected }: { source: Source; folder: B
       {selected === null ? (
         <p class="empty">Select a grain to see its state.</p>
       ) : (
-        <GrainState key={selected} name={selected} title={`${type}/${grainKeyOf(selected)}`} source={source} />
+        <GrainState key={selected} name={selected} title={`${show(type)}/${keyOf(selected)}`} source={source} />
       )}
     </div>
   );
+}
+
+function startOf(search: Bytes, kind: string | undefined): Bytes {
+  switch (kind) {
+    case 'integer':
+      return search.replace(/^-?\d{1,19}(?=\+|$)/, (digits) => spellingsOf(digits).at(-1) ?? digits);
+    case 'guid':
+      return search.replace(/^[^+]*/, (guid) => guid.replaceAll('-', '').toLowerCase());
+    default:
+      return search;
+  }
 }
 
 async function otherSpellings({ readable }: Source, folder: Bytes, search: Bytes, signal: AbortSignal): Promise<Bytes[]> {

@@ -1,12 +1,12 @@
-import { useState } from 'preact/hooks';
 import type { Bytes } from '../api/bytes';
 import { Failure } from '../ui/Dialog';
 import { useLoad } from '../ui/load';
+import { useSearch } from '../ui/search';
 import { Figures } from '../usage/Figures';
 import { definitionsIn, parentOf } from './definitions';
 import { GrainLink } from './GrainLink';
 import { IndexStatus } from './Indexes';
-import { decode, encode, hintOf, kindsOf, terminator } from './indexValues';
+import { decode, encode, hintOf, kindsOf, terminator, type Encoding } from './indexValues';
 import { nameOf } from './names';
 import { Pages } from './Pages';
 import { listKeys, type Source } from './reading';
@@ -16,7 +16,8 @@ const pageSize = 15;
 
 /** Finds grains by the entries of one definition of an index, in the order of their values. */
 export function IndexSearch({ source, folder }: { source: Source; folder: Bytes }) {
-  const [entered, setEntered] = useState<string[]>([]);
+  // A field has no line break, so that separates the parts.
+  const { typed, onInput } = useSearch('index');
   const entries = `${folder}entries/`;
   const load = async (signal: AbortSignal) => {
     const definition = (await definitionsIn(parentOf(folder), source, signal)).find((one) => one.folder === folder);
@@ -24,8 +25,10 @@ export function IndexSearch({ source, folder }: { source: Source; folder: Bytes 
   };
   const { value, error } = useLoad(load, [], { again: source.refreshes });
   const kinds = value?.kinds ?? '';
-  const parts = kinds.split('').map((_, index) => entered[index] ?? '');
-  const start = encode(kinds, parts.includes('') ? parts.slice(0, parts.indexOf('')) : parts);
+  const encoding = { ignoresCase: false, enums: [], ...value?.definition, kinds };
+  const parts = kinds.split('').map((_, index) => typed.split('\n')[index] ?? '');
+  const wanted = parts.map((part) => part.trimEnd());
+  const start = encode(encoding, wanted.includes('') ? wanted.slice(0, wanted.indexOf('')) : wanted);
   return (
     <section aria-labelledby="index">
       <div class="bar">
@@ -37,26 +40,30 @@ export function IndexSearch({ source, folder }: { source: Source; folder: Bytes 
           <Search
             key={index}
             label={parts.length === 1 ? 'Find by value' : `Find by part ${index + 1} of the value`}
-            placeholder={hintOf(kinds.charAt(index))}
+            placeholder={hintOf(encoding, index)}
             value={part}
-            onInput={(text) => setEntered(parts.with(index, text))}
+            onInput={(text) => onInput(parts.with(index, text).join('\n'))}
           />
         ))}
       </div>
       <Failure error={error} />
-      {value && <p>{value.definition ? <IndexStatus definition={value.definition} /> : 'This definition of the index does not exist.'}</p>}
-      {kinds.includes('s') && <p class="quiet">An index that ignores case has its texts in lowercase.</p>}
+      {value && !value.definition && <p>This definition of the index does not exist.</p>}
+      {value?.definition && (
+        <p>
+          <IndexStatus definition={value.definition} model={source.model} />
+        </p>
+      )}
       {start === null ? (
-        <p class="notice">The index has no such values. Enter: {kinds.split('').map(hintOf).join('; ')}.</p>
+        <p class="notice">The index has no such values. Enter: {parts.map((_, index) => hintOf(encoding, index)).join('; ')}.</p>
       ) : (
-        <Matches key={start} source={source} entries={entries} start={start} />
+        <Matches key={start} source={source} entries={entries} start={start} encoding={encoding} />
       )}
     </section>
   );
 }
 
 // An entry's key ends with VALUE!PROVIDER/NAME/TYPE/KEY/state.
-function Matches({ source, entries, start }: { source: Source; entries: Bytes; start: Bytes }) {
+function Matches({ source, entries, start, encoding }: { source: Source; entries: Bytes; start: Bytes; encoding: Encoding }) {
   return (
     <Pages source={source} prefix={entries + start} size={pageSize} load={(keys) => Promise.resolve(keys)} empty="No entry matches.">
       {(keys) => (
@@ -66,10 +73,10 @@ function Matches({ source, entries, start }: { source: Source; entries: Bytes; s
             return (
               <tr key={key}>
                 <th scope="row">
-                  <GrainLink state={`${source.service}storage/${key.slice(end + 1)}`} />
+                  <GrainLink state={`${source.service}storage/${key.slice(end + 1)}`} model={source.model} />
                 </th>
                 <td class="wrapping">
-                  <bdi>{decode(key.slice(entries.length, end))}</bdi>
+                  <bdi>{decode(encoding, key.slice(entries.length, end))}</bdi>
                 </td>
               </tr>
             );

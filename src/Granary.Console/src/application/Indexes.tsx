@@ -6,6 +6,7 @@ import { link } from '../ui/route';
 import { Figures } from '../usage/Figures';
 import { definitionsOf, type Definition } from './definitions';
 import { GrainLink } from './GrainLink';
+import type { Model } from './model';
 import { nameOf } from './names';
 import type { Source } from './reading';
 import { Time } from './Time';
@@ -32,7 +33,7 @@ export function Indexes({ source }: { source: Source }) {
               <bdi>{nameOf(definition.type)}</bdi>
             </td>
             <td class="wrapping">
-              <IndexStatus definition={definition} />
+              <IndexStatus definition={definition} model={source.model} />
             </td>
             <td class="figure">
               <Time at={definition.usedAt} />
@@ -44,10 +45,15 @@ export function Indexes({ source }: { source: Source }) {
   );
 }
 
-export const IndexStatus = ({ definition: { isComplete, status, blockingState, duplicates } }: { definition: Definition }) => (
+interface IndexStatusProps {
+  definition: Definition;
+  model: Model;
+}
+
+export const IndexStatus = ({ definition: { isComplete, status, blockingState, duplicates }, model }: IndexStatusProps) => (
   <>
     <bdi class={isComplete ? 'badge good' : undefined}>{status}</bdi>
-    {blockingState !== null && <> Correct <GrainLink state={blockingState} />.</>}
+    {blockingState !== null && <> Correct <GrainLink state={blockingState} model={model} />.</>}
     {duplicates > 0 && ` Several states share ${plural(duplicates, 'unique value')}.`}
   </>
 );

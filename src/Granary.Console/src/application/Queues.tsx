@@ -57,12 +57,13 @@ export function Queues({ source, providers }: { source: Source; providers: Bytes
 
 /** The entries of one queue, oldest first. */
 export function QueueEntries({ source, folder }: { source: Source; folder: Bytes }) {
+  const load = (keys: Bytes[], signal: AbortSignal) => entriesOf(keys, source.model, signal);
   return (
     <section aria-labelledby="entries">
       <h3 id="entries">
         Entries of queue <bdi>{nameOf(folder)}</bdi>
       </h3>
-      <Pages source={source} prefix={folder} size={pageSize} load={entriesOf} empty="The queue has no entries.">
+      <Pages source={source} prefix={folder} size={pageSize} load={load} empty="The queue has no entries.">
         {(entries) => (
           <Figures label="Entries" texts={['Stream', 'Items']} figures={['Size', 'Published']}>
             {entries.map((entry) => (

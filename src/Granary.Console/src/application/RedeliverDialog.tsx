@@ -2,8 +2,10 @@ import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { Bytes } from '../api/bytes';
 import { announce } from '../ui/Announcer';
 import { Confirm } from '../ui/Dialog';
+import { explain } from '../ui/explain';
 import { plural } from '../ui/format';
-import { entriesOf, letterFilter } from './entries';
+import { useLoad } from '../ui/load';
+import { entriesOf, entryFilter } from './entries';
 import { listKeys, type KeyPage, type Source } from './reading';
 import { Redelivery, type Redelivered } from './redelivery';
 
@@ -17,24 +19,23 @@ interface RedeliverDialogProps {
   onClose: () => void;
 }
 
-/** Redelivers all letters that match a search, in their order. Closing the dialog stops it. */
+/** Counts the letters that match a search, and then redelivers exactly those, in their order. Closing the dialog stops it. */
 export function RedeliverDialog({ source, provider, search, onChanged, onClose }: RedeliverDialogProps) {
   const [progress, setProgress] = useState('');
   const closing = useMemo(() => new AbortController(), []);
   useEffect(() => () => closing.abort(), []);
+
+  // They are listed once, so that a letter that fails again is not redelivered twice.
+  const { value: keys, error } = useLoad((signal) => matchingLetters(source, provider, search, signal), [], { interval: null });
   const run = async (): Promise<void> => {
     const { signal } = closing;
     const tally: Record<Redelivered, number> = { moved: 0, full: 0, changed: 0, invalid: 0 };
-    setProgress('Listing the letters…');
     const redelivery = await Redelivery.start(source, provider, signal);
-
-    // They are listed first, so that a letter that fails again is not redelivered twice.
-    const keys = await matchingLetters(source, provider, search, signal);
     try {
-      for (const key of keys) {
-        const [letter] = await entriesOf([key], signal);
+      for (const key of keys ?? []) {
+        const [letter] = await entriesOf([key], source.model, signal);
         tally[letter ? await redelivery.move(letter) : 'changed']++;
-        setProgress(`Returned ${tally.moved} of ${plural(keys.length, 'letter')}…`);
+        setProgress(`Returned ${tally.moved} of ${plural(keys?.length ?? 0, 'letter')}…`);
       }
     } finally {
       onChanged();
@@ -54,17 +55,19 @@ export function RedeliverDialog({ source, provider, search, onChanged, onClose }
       title="Deliver these letters again?"
       action="Deliver again"
       progress={<output>{progress}</output>}
+      isDisabled={!keys?.length}
       onConfirm={run}
       onClose={onClose}
     >
-      {search === '' ? 'All letters' : <>All letters that contain “<bdi>{search}</bdi>”</>} return to their queues, on later pages too.
-      Those that do not fit stay here. Closing this dialog stops the redelivery.
+      {keys ? `Found ${plural(keys.length, 'letter')}` : error ? explain(error) : 'Counting the letters…'}
+      {keys && (search === '' ? '.' : <> with “<bdi>{search}</bdi>”.</>)}
+      {Boolean(keys?.length) && ' Each returns to its queue, unless that is full. Closing this dialog stops the redelivery.'}
     </Confirm>
   );
 }
 
-async function matchingLetters({ readable }: Source, provider: Bytes, search: string, signal: AbortSignal): Promise<Bytes[]> {
-  const listing = { prefix: `${provider}dead/`, size: pageSize, matches: () => true, matchesValue: letterFilter(search) };
+async function matchingLetters({ readable, model }: Source, provider: Bytes, search: string, signal: AbortSignal): Promise<Bytes[]> {
+  const listing = { prefix: `${provider}dead/`, size: pageSize, matches: () => true, matchesValue: entryFilter(search, model) };
   const keys: Bytes[] = [];
   let from: Bytes | null = null;
   do {

@@ -1,9 +1,10 @@
-import { useState } from 'preact/hooks';
-import { parse, show, type Bytes } from '../api/bytes';
+import { show, type Bytes } from '../api/bytes';
 import type { KeyValue } from '../api/keys';
 import { useSeconds } from '../ui/load';
+import { useSearch } from '../ui/search';
 import { Figure, Figures } from '../usage/Figures';
 import { grainHashOf } from './hashes';
+import { grainNameOf, type Model } from './model';
 import { unescaped } from './names';
 import { Pages } from './Pages';
 import { membersOf, timeOf, valuesOf, type Source } from './reading';
@@ -14,16 +15,18 @@ const pageSize = 10;
 
 /** The reminders, in the order of their grains' hashes. A key ends with HASH/GRAIN/NAME. */
 export function Reminders({ source }: { source: Source }) {
-  const [search, setSearch] = useState('');
-  const wanted = parse(search);
-  const matches = (key: Bytes): boolean => namesIn(key).length === 2 && namesIn(key).some((name) => name.includes(wanted));
+  const { typed, wanted: search, onInput } = useSearch('reminders');
+  const matches = (key: Bytes): boolean => {
+    const [grain = '', name] = namesIn(key);
+    return name !== undefined && [grainNameOf(source.model, grain), show(name)].some((text) => text.includes(search));
+  };
   const empty = search === '' ? 'There are no reminders.' : 'No reminder matches.';
   return (
     <section aria-labelledby="reminders">
       <div class="bar">
         <h3 id="reminders">Reminders</h3>
         <span class="spread" />
-        <Search label="Find reminders by grain or name" placeholder="Grain or name" value={search} onInput={setSearch} />
+        <Search label="Find reminders by grain or name" placeholder="Grain or name" value={typed} onInput={onInput} />
       </div>
       <List key={search} source={source} prefix={`${source.service}reminders/`} matches={matches} empty={empty} />
     </section>
@@ -43,14 +46,14 @@ const List = ({ source, prefix, matches, empty }: { source: Source; prefix: Byte
     {(reminders) => (
       <Figures label="Reminders" texts={['Grain', 'Name']} figures={['Period', 'Next tick']}>
         {reminders.map((reminder) => (
-          <Row key={reminder.key} names={namesIn(reminder.key)} reminder={reminder} />
+          <Row key={reminder.key} names={namesIn(reminder.key)} reminder={reminder} model={source.model} />
         ))}
       </Figures>
     )}
   </Pages>
 );
 
-function Row({ names: [grain = '', name = ''], reminder }: { names: Bytes[]; reminder: KeyValue }) {
+function Row({ names: [grain = '', name = ''], reminder, model }: { names: Bytes[]; reminder: KeyValue; model: Model }) {
   useSeconds();
   const row = membersOf(reminder.value);
   const start = timeOf(row['StartAt']);
@@ -60,7 +63,7 @@ function Row({ names: [grain = '', name = ''], reminder }: { names: Bytes[]; rem
   return (
     <tr>
       <th scope="row">
-        <bdi>{show(grain)}</bdi>
+        <bdi>{grainNameOf(model, grain)}</bdi>
       </th>
       <td>
         <bdi>{show(name)}</bdi>

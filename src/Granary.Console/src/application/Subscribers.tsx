@@ -1,20 +1,21 @@
-import { show } from '../api/bytes';
+import { show, type Bytes } from '../api/bytes';
 import { Failure } from '../ui/Dialog';
 import { useLoad } from '../ui/load';
 import { Figures } from '../usage/Figures';
 import { runningSubscribers } from './deployment';
+import type { FailingDelivery } from './FailingDeliveries';
 import { unescaped } from './names';
 import { maxFolders, membersOf, pairsOf, type Source } from './reading';
 
 interface Subscriber {
-  key: string;
+  type: Bytes;
   name: string;
   namespaces: string;
   status: 'Absent' | 'Running' | 'Unknown';
 }
 
 /** The grain classes with implicit subscriptions, those that no silo has first. */
-export function Subscribers({ source }: { source: Source }) {
+export function Subscribers({ source, failing }: { source: Source; failing: FailingDelivery[] }) {
   const load = (signal: AbortSignal) => subscribersOf(source, signal);
   const { value, error } = useLoad(load, [source.clusters.join('\n')], { again: source.refreshes });
   if (!value?.length) {
@@ -29,8 +30,8 @@ export function Subscribers({ source }: { source: Source }) {
         <p class="notice">The items of an absent class wait in their queues. Deploy the class, or call QueueSubscribers.RetireAsync.</p>
       )}
       <Figures label="Subscriber classes" texts={['Class', 'Namespaces', 'Status']} figures={[]}>
-        {value.map(({ key, name, namespaces, status }) => (
-          <tr key={key}>
+        {value.map(({ type, name, namespaces, status }) => (
+          <tr key={type}>
             <th scope="row">
               <bdi>{name}</bdi>
             </th>
@@ -38,7 +39,11 @@ export function Subscribers({ source }: { source: Source }) {
               <bdi>{namespaces}</bdi>
             </td>
             <td>
-              <span class={status === 'Running' ? 'badge good' : 'badge'}>{status}</span>
+              {failing.some(({ subscriber }) => subscriber.startsWith(`${type}/`)) ? (
+                <span class="badge bad">Failing</span>
+              ) : (
+                <span class={status === 'Running' ? 'badge good' : 'badge'}>{status}</span>
+              )}
             </td>
           </tr>
         ))}
@@ -56,7 +61,7 @@ async function subscribersOf(source: Source, signal: AbortSignal): Promise<Subsc
     const type = unescaped(key.slice(prefix.length));
     const { Class: name, Patterns: patterns } = membersOf(value);
     return {
-      key,
+      type,
       name: typeof name === 'string' ? name : show(type),
       namespaces: Array.isArray(patterns) ? patterns.map((pattern) => String(pattern).replace(/^namespace:/, '')).join(', ') : '*',
       status: running === null ? 'Unknown' : running.has(type) ? 'Running' : 'Absent',

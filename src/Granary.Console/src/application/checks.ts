@@ -1,11 +1,10 @@
 import { show, toBase64, toText, type Bytes } from '../api/bytes';
 import { ApiError, call } from '../api/client';
 import { get } from '../api/keys';
-import type { Int64 } from '../api/types';
+import { needsChunks, split, withLease } from './chunks';
 import { randomHex } from './names';
 import type { StateAddress } from './states';
 
-const leaseSeconds = 30;
 const responseTimeout = 5000;
 const pollInterval = 100;
 
@@ -24,23 +23,26 @@ export async function checkState(address: StateAddress, value: Bytes): Promise<v
   }
 }
 
-// The lease removes the request and its response, also if the page is closed.
+// The lease removes the request and its response.
 async function objectionTo({ service, path }: StateAddress, value: Bytes): Promise<Bytes> {
   const folder = `${service}checks/`;
   const id = randomHex(16);
-  const { ID } = await call<{ ID: Int64 }>('/v3/lease/grant', { TTL: leaseSeconds });
+  const request = `${folder}requests/${id}/${path}`;
+  const puts: [Bytes, Bytes][] = needsChunks(value) ? [...split(`${folder}chunks/${id}/`, value), [request, '']] : [[request, value]];
   try {
-    await call('/v3/kv/put', { key: toBase64(`${folder}requests/${id}/${path}`), value: toBase64(value), lease: ID });
-    return await responseAt(`${folder}responses/${id}`);
+    return await withLease(async (lease) => {
+      for (const [key, part] of puts) {
+        await call('/v3/kv/put', { key: toBase64(key), value: toBase64(part), lease });
+      }
+      return responseAt(`${folder}responses/${id}`, responseTimeout * puts.length);
+    });
   } catch (error) {
     throw error instanceof ApiError && error.isDenied ? new UncheckedError(`Ask for permission to read and write ${show(folder)}.`) : error;
-  } finally {
-    await Promise.allSettled([call('/v3/lease/revoke', { ID })]);
   }
 }
 
-async function responseAt(key: Bytes): Promise<Bytes> {
-  const deadline = performance.now() + responseTimeout;
+async function responseAt(key: Bytes, timeout: number): Promise<Bytes> {
+  const deadline = performance.now() + timeout;
   while (performance.now() < deadline) {
     await new Promise((resolve) => setTimeout(resolve, pollInterval));
     const { pair } = await get(key);

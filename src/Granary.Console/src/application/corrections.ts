@@ -1,14 +1,17 @@
-import { prefixEnd, show, toBase64, type Bytes } from '../api/bytes';
+import { show, toBase64, type Bytes } from '../api/bytes';
 import { ApiError } from '../api/client';
-import { get, guarded, type Outcome } from '../api/keys';
+import { commit, get, putOf, unchanged, type Outcome } from '../api/keys';
 import type { Int64 } from '../api/types';
+import { deletionBelow, needsChunks, writeChunks } from './chunks';
 import { needsTombstones } from './moves';
 import { escaped } from './names';
 import { chunksOf, withWholeValue, type StateAddress } from './states';
 
 /** Stores a state unless it has changed since a revision. */
 export const correctState = (address: StateAddress, value: Bytes, modRevision: Int64): Promise<Outcome> =>
-  replace(address, modRevision, { request_put: { key: toBase64(address.key), value: toBase64(value) } });
+  needsChunks(value)
+    ? writeChunks(address, value, (isUnfinished, operations) => replace(address, modRevision, operations, isUnfinished))
+    : replace(address, modRevision, [putOf(address.key, value), deletionOf(address.reference)]);
 
 /** Deletes a state unless it has changed since a revision. */
 export async function clearState(address: StateAddress, modRevision: Int64): Promise<Outcome> {
@@ -18,24 +21,22 @@ export async function clearState(address: StateAddress, modRevision: Int64): Pro
         'Have the grain clear its state, or finish the move and deploy without it.',
     );
   }
-  return replace(address, modRevision, { request_delete_range: { key: toBase64(address.key) } });
+  return replace(address, modRevision, [deletionOf(address.key), deletionOf(address.reference)]);
 }
+
+const deletionOf = (key: Bytes): object => ({ request_delete_range: { key: toBase64(key) } });
 
 // The txn also writes the notice of a recovery, on which every silo deactivates the grain (RecoveryWatch). The indexes follow the write
 // as they follow any other client's. The reference changes only with its state, so the state's revision guards both.
-async function replace(address: StateAddress, modRevision: Int64, operation: object): Promise<Outcome> {
+async function replace(address: StateAddress, modRevision: Int64, changes: object[], ...conditions: object[]): Promise<Outcome> {
   const notice = `${address.service}storage/!recovered`;
-  const operations = [operation, { request_put: { key: toBase64(notice), value: toBase64(escaped(address.grain)) } }];
+  const operations = [...changes, putOf(notice, escaped(address.grain))];
   try {
     const { pair: reference } = await get(address.reference);
     if (reference) {
-      const chunks = chunksOf(address.key, reference);
-      operations.push(
-        { request_delete_range: { key: toBase64(reference.key) } },
-        { request_delete_range: { key: toBase64(chunks), range_end: toBase64(prefixEnd(chunks)) } },
-      );
+      operations.push(deletionBelow(chunksOf(address.key, reference)));
     }
-    const outcome = await guarded(address.key, modRevision, ...operations);
+    const outcome = await commit(address.key, [unchanged(address.key, modRevision), ...conditions], operations);
     return outcome.isDone || !outcome.theirs ? outcome : { ...outcome, theirs: await withWholeValue(outcome.theirs) };
   } catch (error) {
     if (error instanceof ApiError && error.isDenied) {

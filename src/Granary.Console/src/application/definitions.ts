@@ -1,7 +1,7 @@
 import { fromBase64, type Bytes } from '../api/bytes';
 import type { KeyValue } from '../api/keys';
 import { plural } from '../ui/format';
-import { countOf, foldersOf, maxFolders, membersOf, pairsOf, timeOf, type Source } from './reading';
+import { countOf, foldersOf, maxFolders, membersIn, membersOf, pairsOf, timeOf, type Source } from './reading';
 
 /** One definition of an index: the IndexRecord of Granary.Orleans. An index has several while a deployment changes it. */
 export interface Definition {
@@ -12,6 +12,9 @@ export interface Definition {
   index: Bytes;
   /** The kind of each part of its values. */
   kinds: string;
+  ignoresCase: boolean;
+  /** For each part, the numbers of its enum by their names. */
+  enums: [name: string, number: string][][];
   isComplete: boolean;
   status: string;
   blockingState: Bytes | null;
@@ -40,9 +43,11 @@ export async function definitionsIn(index: Bytes, { readable }: Source, signal: 
 
 export const parentOf = (folder: Bytes): Bytes => folder.replace(/[^/]*\/$/, '');
 
+const numbersIn = (json: unknown): [string, string][] => Object.entries(membersIn(json)).map(([name, number]) => [name, String(number)]);
+
 function definitionOf(index: Bytes, { key, value, modRevision }: KeyValue): Omit<Definition, 'duplicates'> {
   const record = membersOf(value);
-  const { Error: error, BlockingState: blocking, Kinds: kinds } = record;
+  const { Error: error, BlockingState: blocking, Kinds: kinds, Enums: enums } = record;
   const revision = Number(record['Revision']);
   const isInPass = Number(record['PassRevision']) > 0;
 
@@ -54,6 +59,8 @@ function definitionOf(index: Bytes, { key, value, modRevision }: KeyValue): Omit
     type: parentOf(index),
     index,
     kinds: typeof kinds === 'string' ? kinds : '',
+    ignoresCase: record['IgnoresCase'] === true,
+    enums: Array.isArray(enums) ? enums.map(numbersIn) : [],
     isComplete,
     status: typeof error === 'string' ? `Blocked: ${error}` : isComplete ? 'Complete' : isInPass ? pass : 'Waiting for a silo to build it',
     blockingState: typeof blocking === 'string' && /^([\w+/]{4})*([\w+/]{2}[\w+/=]=)?$/.test(blocking) ? fromBase64(blocking) : null,

@@ -1,59 +1,62 @@
 import { show, toText, type Bytes } from '../api/bytes';
 import type { KeyValue } from '../api/keys';
-import { contentOf } from './content';
+import { contentOf, textOf, type Content } from './content';
+import { grainNameOf, type Model } from './model';
 import { valuesOf } from './reading';
+import { guidOf, millisecondsOf } from './scalars';
 import { decode, elementsOf, fieldOf, signed, type Field } from './wire';
-
-const ticksAt1970 = 621_355_968_000_000_000n;
 
 /** A queue's entry or a dead letter: the StoredEntry of Granary.Orleans. */
 export interface Entry {
   stored: KeyValue;
   /** Null if the value is not an entry. */
   stream: { name: string; hash: number } | null;
-  itemCount: number;
-  items: Field[];
+  items: Content[];
   failedAt: number;
   dueAt: number;
   error: string | null;
+  /** The grain that has failed. A letter of an earlier release has only the ID of its subscription. */
+  subscriber: string;
 }
 
-export const entriesOf = async (keys: Bytes[], signal: AbortSignal): Promise<Entry[]> => (await valuesOf(keys, signal)).map(entryOf);
+export const entriesOf = async (keys: Bytes[], model: Model, signal: AbortSignal): Promise<Entry[]> =>
+  (await valuesOf(keys, signal)).map((stored) => entryOf(stored, model));
 
-/** Matches the letters that have a text in their stream, their items or their exception, in any case. An empty text needs no filter. */
-export function letterFilter(search: string): ((stored: KeyValue) => boolean) | undefined {
+/**
+ * Matches the entries that have a text in their stream, their subscriber or their items, in any case. An empty text needs no filter.
+ * All exceptions have much in common, so only a word in the first line of one counts.
+ */
+export function entryFilter(search: string, model: Model): ((stored: KeyValue) => boolean) | undefined {
   const wanted = search.toLowerCase();
+  const word = new RegExp(`(?<![a-z])${RegExp.escape(wanted)}`);
   const matches = (stored: KeyValue): boolean => {
-    const { stream, items, error } = entryOf(stored);
-    return [stream?.name, error, ...items.map((item) => contentOf(item))].some((text) => text?.toLowerCase().includes(wanted));
+    const { stream, subscriber, items, error } = entryOf(stored, model);
+    const texts = [stream?.name ?? '', subscriber, ...items.map((item) => textOf(item))];
+    return texts.some((text) => text.toLowerCase().includes(wanted)) || word.test(error?.split('\n')[0]?.toLowerCase() ?? '');
   };
   return search === '' ? undefined : matches;
 }
 
-function entryOf(stored: KeyValue): Entry {
+function entryOf(stored: KeyValue, model: Model): Entry {
   const entry = decode(stored.value);
-  const messages = elementsOf(fieldOf(entry, 1));
-  const items = messages.flatMap((message) => elementsOf(decode(fieldOf(message, 1)?.bytes ?? '')));
-  const counts = messages.flatMap((message) => fieldOf(message, 0) ?? []);
-  const error = fieldOf(entry, 4);
+  const [subscription, error, subscriber] = [fieldOf(entry, 2), fieldOf(entry, 4), fieldOf(entry, 6)];
+  const subscriptionId = /[^\0]/.test(subscription?.bytes ?? '') ? guidOf(subscription?.bytes ?? '') : '';
   return {
     stored,
     stream: streamOf(fieldOf(entry, 0)),
-    itemCount: counts.reduce((sum, count) => sum + Number(signed(count, 32)), 0),
-    items,
+    items: elementsOf(fieldOf(entry, 1)).flatMap(itemsOf).map((item) => contentOf(item, model)),
     failedAt: millisecondsOf(fieldOf(entry, 3)),
     dueAt: millisecondsOf(fieldOf(entry, 5)),
     error: error?.kind === 'bytes' ? (toText(error.bytes) ?? show(error.bytes)) : null,
+    subscriber: subscriber?.kind === 'bytes' ? grainNameOf(model, subscriber.bytes) : subscriptionId,
   };
 }
 
-// A DateTimeOffset has the ticks of its local time, whose two highest bits are flags, and then the ticks of its offset.
-function millisecondsOf(time: Field | undefined): number {
-  const [local, offset] = [fieldOf(time, 0), fieldOf(time, 1)];
-  if (!local) {
-    return NaN;
-  }
-  return Number((BigInt.asUintN(62, local.number) - (offset ? signed(offset, 64) : 0n) - ticksAt1970) / 10_000n);
+// A handler's letter stands for one item of its message.
+function itemsOf(message: Field): Field[] {
+  const items = elementsOf(decode(fieldOf(message, 1)?.bytes ?? ''));
+  const only = fieldOf(message, 8);
+  return only && only.kind !== 'reference' ? items.slice(Number(signed(only))).slice(0, 1) : items;
 }
 
 /** The time at which the producer wrote an entry, or NaN. The last part of its key starts with a version 7 GUID. */
@@ -66,5 +69,5 @@ function streamOf(id: Field | undefined): Entry['stream'] {
     return null;
   }
   const split = Number(length.number);
-  return { name: show(`${full.bytes.slice(0, split)}/${full.bytes.slice(split)}`), hash: Number(BigInt.asUintN(32, signed(hash, 32))) };
+  return { name: show(`${full.bytes.slice(0, split)}/${full.bytes.slice(split)}`), hash: Number(BigInt.asUintN(32, signed(hash))) };
 }

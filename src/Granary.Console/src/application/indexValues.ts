@@ -1,4 +1,5 @@
 import { fromText, show, type Bytes } from '../api/bytes';
+import type { Definition } from './definitions';
 
 // These repeat IndexValues of Granary.Orleans. A value has parts, each of which starts with a letter for its kind.
 const separator = ' ';
@@ -11,21 +12,29 @@ const hints: Record<string, string> = {
   i: 'Grain ID starts with',
   b: 'true or false',
   g: 'GUID',
-  d: 'UTC time, as 2030-01-31T12',
+  d: 'Time in UTC or with a zone, as 2030-01-31T12',
   t: 'Ticks',
   x: 'Hex digits',
   n: 'Number',
 };
 
-/** What a user enters for a part of this kind. */
-export const hintOf = (kind: string): string => hints[kind] ?? 'Value';
+/** How an index encodes its values. */
+export type Encoding = Pick<Definition, 'kinds' | 'ignoresCase' | 'enums'>;
+
+/** What a user enters for a part. */
+export const hintOf = ({ kinds, enums }: Encoding, part: number): string =>
+  enums[part]?.map(([name]) => name).join(', ') || (hints[kinds.charAt(part)] ?? 'Value');
 
 /**
  * What the entries start with whose first parts are these. Only the last one may be incomplete, and a number never is.
  * Returns null if a part is not of its kind.
  */
-export function encode(kinds: string, entered: string[]): Bytes | null {
-  const parts = entered.map((text, index) => partOf(kinds[index] ?? 's', text));
+export function encode({ kinds, ignoresCase, enums }: Encoding, entered: string[]): Bytes | null {
+  const parts = entered.map((text, index) => {
+    const kind = kinds[index] ?? 's';
+    const named = enums[index]?.find(([name]) => name.toLowerCase() === text.trim().toLowerCase());
+    return partOf(kind, named?.[1] ?? (ignoresCase && kind === 's' ? folded(text) : text));
+  });
   if (parts.includes(null)) {
     return null;
   }
@@ -37,7 +46,27 @@ export function encode(kinds: string, entered: string[]): Bytes | null {
 export const kindsOf = (value: Bytes): string => value.split(separator).map((part) => part.charAt(0)).join('');
 
 /** An entry's value, for display. */
-export const decode = (value: Bytes): string => value.split(separator).map(textOf).join(', ');
+export function decode({ enums }: Encoding, value: Bytes): string {
+  const texts = value.split(separator).map(textOf);
+  return texts.map((text, index) => enums[index]?.find(([, number]) => number === text)?.[0] ?? text).join(', ');
+}
+
+// The invariant culture of .NET maps each character by itself, and leaves the dotless i and those that would become several.
+function folded(text: string): string {
+  const single = (from: string, to: string): string => (to.length === from.length && from !== 'ı' ? to : from);
+  return text.replace(/./gsu, (one) => single(one, single(one, one.toUpperCase()).toLowerCase()));
+}
+
+// An entry has a time in UTC, without a zone. The result is as precise as the text.
+function utcOf(text: string): string | null {
+  const match = /^(\d{4}-\d\d-\d\d)[t ](\d\d(?::\d\d){0,2})(\.\d*)?\s*(z|[+-]\d\d:\d\d)$/i.exec(text);
+  if (!match) {
+    return /^[\d-]*([t ][\d:.]*)?$/i.test(text) ? text.replace(/[t ]/, 'T') : null;
+  }
+  const [, day, time = '', fraction = '', zone = ''] = match;
+  const utc: string | null = new Date(`${day}T${`${time}:00:00`.slice(0, 8)}${zone.toUpperCase()}`).toJSON();
+  return utc && utc.slice(0, 11 + time.length) + fraction;
+}
 
 function partOf(kind: string, text: string): Bytes | null {
   switch (kind) {
@@ -45,8 +74,10 @@ function partOf(kind: string, text: string): Bytes | null {
       return numberPartOf(text.trim());
     case 't':
       return numberPartOf(text.trim())?.replace(/^/, 't') ?? null;
+    case 'd':
+      return utcOf(text.trim())?.replace(/^/, 'd') ?? null;
     case 'b':
-      return text === 'true' ? 'b1' : text === 'false' ? 'b0' : null;
+      return /^true$/i.test(text) ? 'b1' : /^false$/i.test(text) ? 'b0' : null;
     case 'g':
     case 'x':
       return /^[0-9a-f-]*$/i.test(text) ? kind + text.replaceAll('-', '').toLowerCase() : null;

@@ -2,6 +2,7 @@ import { toText, type Bytes } from '../api/bytes';
 import { counts, get, range, ranges, type KeyValue, type Range } from '../api/keys';
 import { common, covers, isEmpty, prefixSpan, rangeOf, spanOf, type Span } from '../api/spans';
 import { childrenOf } from '../keys/children';
+import type { Model } from './model';
 
 /** The most folders that are listed below one prefix. */
 export const maxFolders = 200;
@@ -21,6 +22,7 @@ export interface Source {
   clusters: Bytes[];
   /** The keys that the user may read. No other key is requested. */
   readable: Span[];
+  model: Model;
   /** Changes when the user asks for a refresh. */
   refreshes: number;
 }

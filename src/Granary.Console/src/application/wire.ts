@@ -6,9 +6,14 @@ export interface Field {
   /** A name, or the number of a type that Orleans knows; null if it is implied. */
   type: Bytes | number | null;
   kind: 'varint' | 'fixed' | 'bytes' | 'object' | 'reference';
+  /** The IDs start again in each section of an object: after the fields of a base class, and after a record's parameters. */
+  section: number;
   number: bigint;
+  /** The width of a fixed number. */
+  bits: number;
   bytes: Bytes;
   fields: Field[];
+  sections: number;
 }
 
 const maxDepth = 64;
@@ -33,13 +38,17 @@ export const fieldOf = (object: Field | null | undefined, id: number): Field | u
 /** An array's first field is its length. */
 export const elementsOf = (array: Field | null | undefined): Field[] => array?.fields.filter(({ id }) => id === 1) ?? [];
 
-/** The value of a field of a signed type with that many bits. */
-export const signed = ({ kind, number }: Field, bits: number): bigint =>
+/** The value of a field of a signed type. */
+export const signed = ({ kind, number, bits }: Field): bigint =>
   kind === 'varint' ? (number >> 1n) ^ -(number & 1n) : BigInt.asIntN(bits, number);
 
 class Reader {
   private at = 0;
   private readonly types: Bytes[] = [];
+
+  // A reference is the position of an earlier field, counted from 1. Only those of texts and bytes are resolved.
+  private position = 0;
+  private readonly targets = new Map<bigint, Bytes>();
 
   constructor(private readonly value: Bytes) {}
 
@@ -50,43 +59,50 @@ class Reader {
   // A tag has three bits for the kind, two for the form of the type, and three for the distance from the previous field's number.
   field(tag: number, previousId: number, depth: number): Field {
     const id = previousId + ((tag & 7) === 7 ? Number(this.varint()) : tag & 7);
-    const field: Field = { id, type: this.type((tag >> 3) & 3), kind: 'object', number: 0n, bytes: '', fields: [] };
+    const type = this.type((tag >> 3) & 3);
+    const field: Field = { id, type, kind: 'object', section: 0, number: 0n, bits: 0, bytes: '', fields: [], sections: 0 };
+    this.position++;
     switch (tag >> 5) {
       case 0:
         return { ...field, kind: 'varint', number: this.varint() };
       case 1:
-        return { ...field, fields: this.fields(depth + 1) };
+        return { ...field, ...this.fields(depth + 1) };
       case 2:
-        return { ...field, kind: 'bytes', bytes: this.take(Number(this.varint())) };
+        field.bytes = this.take(Number(this.varint()));
+        this.targets.set(BigInt(this.position), field.bytes);
+        return { ...field, kind: 'bytes' };
       case 3:
-        return { ...field, kind: 'fixed', number: this.littleEndian(4) };
+        return { ...field, kind: 'fixed', number: this.littleEndian(4), bits: 32 };
       case 4:
-        return { ...field, kind: 'fixed', number: this.littleEndian(8) };
-      case 6:
-        return { ...field, kind: 'reference', number: this.varint() };
+        return { ...field, kind: 'fixed', number: this.littleEndian(8), bits: 64 };
+      case 6: {
+        const number = this.varint();
+        const bytes = this.targets.get(number);
+        return bytes === undefined ? { ...field, kind: 'reference', number } : { ...field, kind: 'bytes', bytes };
+      }
       default:
         throw new RangeError('The tag is not that of a field.');
     }
   }
 
-  private fields(depth: number): Field[] {
+  private fields(depth: number): Pick<Field, 'fields' | 'sections'> {
     if (depth > maxDepth) {
       throw new RangeError('The value is nested too deeply.');
     }
     const fields: Field[] = [];
     let id = 0;
-
-    // The numbers start again after the fields of a base class, and after a record's parameters.
+    let section = 0;
     for (let tag = this.byte(); tag !== endOfObject; tag = this.byte()) {
       if (tag === endOfBaseFields) {
         id = 0;
+        section++;
       } else {
         const field = this.field(tag, id, depth);
-        fields.push(field);
+        fields.push({ ...field, section });
         id = field.id;
       }
     }
-    return fields;
+    return { fields, sections: section + 1 };
   }
 
   private type(form: number): Bytes | number | null {

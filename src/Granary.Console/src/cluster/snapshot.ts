@@ -1,6 +1,8 @@
 import { ApiError, currentToken, noted, send } from '../api/client';
 import { fromBase64, toArray } from '../api/bytes';
 
+const checksumBytes = 32;
+
 interface Chunk {
   result?: { remaining_bytes?: string; blob?: string };
   error?: { message: string; code: number };
@@ -21,6 +23,7 @@ export async function saveSnapshot(name: string, onProgress: (bytes: number) => 
   const parts: Blob[] = [];
   let bytes = 0;
   let left = 1n;
+  let hasChecksum = false;
   try {
     const shown = currentToken();
     const answer = await send('/v3/maintenance/snapshot', {});
@@ -30,12 +33,15 @@ export async function saveSnapshot(name: string, onProgress: (bytes: number) => 
         throw noted(new ApiError(error?.message ?? 'The snapshot download failed.', error?.code ?? 2), shown);
       }
       const blob = toArray(fromBase64(result.blob));
+
+      // The checksum follows the message with the last bytes.
+      hasChecksum = left === 0n && blob.length === checksumBytes;
       left = BigInt(result.remaining_bytes ?? '0');
       bytes += blob.length;
       await (writer ? writer.write(blob) : parts.push(new Blob([blob])));
       onProgress(bytes);
     }
-    if (left !== 0n) {
+    if (!hasChecksum) {
       throw new Error('The snapshot download was interrupted. Nothing was saved.');
     }
   } catch (error) {

@@ -1,4 +1,4 @@
-import { useMemo, useState } from 'preact/hooks';
+import { useMemo, useRef, useState } from 'preact/hooks';
 import { fromHex, parse, show, toText, type Bytes } from '../api/bytes';
 import type { KeyValue } from '../api/keys';
 import { mayHaveChunks, withWholeValue } from '../application/states';
@@ -6,6 +6,7 @@ import { announce } from '../ui/Announcer';
 import { Dialog, Failure, useAction } from '../ui/Dialog';
 import { closeDraft } from '../ui/drafts';
 import { useLoad } from '../ui/load';
+import { editedOf, storedOf } from './editing';
 import { Changes } from './HistoryPane';
 import { parseExactly, syntaxErrorOf } from './json';
 import { bytesOf, ValueField, writtenOf } from './ValueField';
@@ -23,7 +24,6 @@ function JsonWarning({ error }: { error: string | null }) {
 /** A write that was rejected because the key had changed. */
 interface Conflict {
   theirs: KeyValue | null;
-  mine: Bytes;
   /** Whether the key had a lease when it was last seen. */
   wasLeased: boolean;
 }
@@ -51,35 +51,43 @@ function LargeStateEditor({ pair, onClose, onWritten }: EditDialogProps) {
 }
 
 function Editor({ pair, onClose, onWritten }: EditDialogProps) {
-  const [written, setWritten] = useState(() => writtenOf(pair.value));
+  const [written, setWritten] = useState(() => editedOf(pair));
+  const latest = useRef(written);
+  latest.current = written;
+
+  // The version that the next save replaces, and the text that is safe to discard.
+  const [base, setBase] = useState({ revision: pair.modRevision, text: written.text, isSaved: false });
   const { save, isUnchecked } = useSaving(written.text);
   const [conflict, setConflict] = useState<Conflict | null>(null);
   const theirs = conflict?.theirs;
   const wasJson = useMemo(() => parseExactly(toText(pair.value) ?? '') !== undefined, [pair]);
   const jsonError = written.isHex && !wasJson ? null : jsonErrorOf(written.isHex ? (toText(fromHex(written.text) ?? '') ?? '') : written.text, wasJson);
-  const based = theirs === undefined ? pair.modRevision : (theirs?.modRevision ?? '0');
   const { run, isBusy, error } = useAction(async () => {
-    const mine = bytesOf(written);
-    const outcome = await save(pair.key, mine, based);
+    const outcome = await save(pair.key, storedOf(written, pair), base.revision);
     onWritten();
-    if (outcome.isDone) {
-      announce(`Saved at revision ${outcome.revision}`);
-    } else {
-      setConflict({ theirs: outcome.theirs, mine, wasLeased: (theirs ?? pair).lease !== '0' });
+    if (!outcome.isDone) {
+      setConflict({ theirs: outcome.theirs, wasLeased: (theirs ?? pair).lease !== '0' });
+      setBase({ ...base, revision: outcome.theirs?.modRevision ?? '0', isSaved: false });
+      return false;
     }
-    return outcome.isDone;
+    announce(`Saved at revision ${outcome.revision}`);
+    setConflict(null);
+    setBase({ revision: outcome.revision, text: written.text, isSaved: true });
+    return latest.current.text === written.text;
   }, onClose);
-  const isWritten = written.text !== writtenOf(pair.value).text;
+  const isWritten = written.text !== base.text;
+  const mine = conflict && (!written.isHex || fromHex(written.text) !== null) ? storedOf(written, pair) : null;
   const action = !conflict ? 'Save' : !theirs && conflict.wasLeased ? 'Create without a lease' : 'Overwrite';
   return (
     <Dialog title={<>Edit <bdi>{show(pair.key)}</bdi></>} onClose={onClose} isWide isWritten={isWritten}>
-      {conflict && <ConflictNotice conflict={conflict} />}
+      {conflict && <ConflictNotice conflict={conflict} mine={mine} />}
+      {base.isSaved && isWritten && <p class="notice">Saved at revision {base.revision}. What you have typed since then is not saved.</p>}
       <ValueField written={written} onChange={setWritten} />
       <JsonWarning error={jsonError} />
       <Failure error={error} />
       <footer>
         {theirs && (
-          <button type="button" onClick={() => setWritten(writtenOf(theirs.value))}>
+          <button type="button" onClick={() => closeDraft(isWritten, () => setWritten(editedOf(theirs)))}>
             Use current value
           </button>
         )}
@@ -95,7 +103,7 @@ function Editor({ pair, onClose, onWritten }: EditDialogProps) {
   );
 }
 
-function ConflictNotice({ conflict: { theirs, mine, wasLeased } }: { conflict: Conflict }) {
+function ConflictNotice({ conflict: { theirs, wasLeased }, mine }: { conflict: Conflict; mine: Bytes | null }) {
   const cause = theirs
     ? `another client changed the key at revision ${theirs.modRevision}`
     : `${wasLeased ? "the key's lease has ended, or " : ''}another client deleted the key`;
@@ -105,7 +113,7 @@ function ConflictNotice({ conflict: { theirs, mine, wasLeased } }: { conflict: C
         Conflict: {cause}. Your edit was not saved, and remains in the editor.
         {theirs ? ' Overwriting makes these changes:' : wasLeased && ' If you create the key again, it has no lease and never expires.'}
       </p>
-      {theirs && <Changes before={theirs.value} after={mine} />}
+      {theirs && mine !== null && <Changes before={theirs.value} after={mine} />}
     </>
   );
 }
@@ -137,9 +145,16 @@ export function CreateDialog({ prefix, onClose, onCreated }: CreateDialogProps) 
     <Dialog title="New key" onClose={onClose} isWide isWritten={isWritten}>
       <label class="field">
         <span>Key (use \xNN for arbitrary bytes)</span>
-        <input dir="auto" value={name} spellcheck={false} autocomplete="off" onInput={(event) => setName(event.currentTarget.value)} />
+        <input
+          dir="auto"
+          value={name}
+          readOnly={isBusy}
+          spellcheck={false}
+          autocomplete="off"
+          onInput={(event) => setName(event.currentTarget.value)}
+        />
       </label>
-      <ValueField written={written} onChange={setWritten} />
+      <ValueField written={written} isLocked={isBusy} onChange={setWritten} />
       <JsonWarning error={jsonError} />
       <Failure error={error} />
       <footer>

@@ -6,6 +6,7 @@ import { Failure } from '../ui/Dialog';
 import { bytes, plural } from '../ui/format';
 import { diff, folded } from './diff';
 import { indented, parseExactly } from './json';
+import { ValueView } from './ValueView';
 
 const page = 20;
 const mostCompared = 200_000;
@@ -118,11 +119,23 @@ export function HistoryPane({ newest, onRevision, resolve }: HistoryPaneProps) {
             View the tree at revision {after.modRevision}
           </button>
         </div>
-        <Changes before={before?.value ?? null} after={after.value} />
+        {before || after.version === '1' ? (
+          <Changes before={before?.value ?? null} after={after.value} />
+        ) : (
+          <WithoutPrevious value={after.value} reason={end ?? 'Load the older versions to compare it.'} />
+        )}
       </div>
     </div>
   );
 }
+
+/** A value whose previous version is unknown. A diff would claim that all of it was added. */
+export const WithoutPrevious = ({ value, reason }: { value: Bytes; reason: string }) => (
+  <>
+    <p class="quiet">Showing the whole value. {reason}</p>
+    <ValueView key={value} value={value} />
+  </>
+);
 
 /** One value beside another, by lines: of pretty JSON, of text, or of a hex dump. */
 export function Changes({ before, after }: { before: Bytes | null; after: Bytes | null }) {

@@ -2,6 +2,7 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { parse, show, type Bytes } from '../api/bytes';
 import { ApiError, epoch, session, settings } from '../api/client';
 import { get } from '../api/keys';
+import { common, isEmpty, prefixSpan } from '../api/spans';
 import { readableSpans } from '../access/permissions';
 import { announce } from '../ui/Announcer';
 import { Failure } from '../ui/Dialog';
@@ -63,7 +64,7 @@ export function KeysView({ params }: { params: URLSearchParams }) {
           </span>
         </div>
         <div class="bar">
-          <span class="quiet">{tree?.revision ? `as of revision ${tree.revision}` : 'Loading…'}</span>
+          <span class="quiet">{tree?.revision ? `as of revision ${tree.revision}` : !error && 'Loading…'}</span>
           <span class="spread" />
           <button type="button" class="small" onClick={() => setSearching(true)}>
             Find text…
@@ -139,6 +140,10 @@ function useTree(prefix: Bytes, separator: Bytes, revision: string | null, asked
         const readable = await readableSpans(user);
         if (isOver) {
           return;
+        }
+        if (readable.every((span) => isEmpty(common(span, prefixSpan(prefix))))) {
+          shown.current = { tree: null, place };
+          throw new Error('Your roles do not permit reading keys with this prefix. Ask an administrator for the permission.');
         }
         const tree = new Tree(prefix, readable, separator, revision, () => {
           if (!isOver && (before === null || tree.rows.length > 0 || tree.error)) {

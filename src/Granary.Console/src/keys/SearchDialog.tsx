@@ -29,7 +29,7 @@ export function SearchDialog({ prefix, revision, onSelect, onClose }: SearchDial
     setError(null);
     try {
       const rest = from?.rest ?? (await readableSpans(session.value.user)).map((span) => common(span, prefixSpan(prefix))).filter((span) => !isEmpty(span));
-      const start = from ?? { text: parse(text), inValues, rest, revision, examined: 0, matches: [] };
+      const start = from ?? { text: parse(text.trimEnd() || text), inValues, rest, revision, examined: 0, matches: [] };
       setSearch(start);
       await continueSearch(start, setSearch, controller.signal);
     } catch (failure) {

@@ -1,5 +1,8 @@
 import { fromHex, fromText, toHex, toText, type Bytes } from '../api/bytes';
 
+// A browser takes many seconds to wrap a long text.
+const maxWrapped = 100_000;
+
 /** A value as it stands in a text field. */
 export interface Written {
   text: string;
@@ -28,8 +31,15 @@ export function bytesOf({ text, isHex, hasCrlf }: Written): Bytes {
   return bytes;
 }
 
+interface ValueFieldProps {
+  written: Written;
+  /** For a dialog that closes when its request ends, and would drop what is typed until then. */
+  isLocked?: boolean;
+  onChange: (written: Written) => void;
+}
+
 /** Edits a value as text or in hex. It switches to text only if that keeps every byte. */
-export function ValueField({ written, onChange }: { written: Written; onChange: (written: Written) => void }) {
+export function ValueField({ written, isLocked = false, onChange }: ValueFieldProps) {
   const decoded = written.isHex ? fromHex(written.text) : null;
   const asText = decoded === null ? null : writtenOf(decoded);
   return (
@@ -38,6 +48,8 @@ export function ValueField({ written, onChange }: { written: Written; onChange: 
         <span>{written.isHex ? 'Value (hex)' : written.hasCrlf ? 'Value (line breaks are saved as CRLF)' : 'Value'}</span>
         <textarea
           rows={12}
+          wrap={written.text.length > maxWrapped ? 'off' : 'soft'}
+          readOnly={isLocked}
           spellcheck={false}
           dir="auto"
           class={written.isHex ? 'hex' : ''}
@@ -45,7 +57,7 @@ export function ValueField({ written, onChange }: { written: Written; onChange: 
           onInput={(event) => onChange({ ...written, text: event.currentTarget.value })}
         />
       </label>
-      <label class="pair">
+      <label class="check">
         <input
           type="checkbox"
           checked={written.isHex}

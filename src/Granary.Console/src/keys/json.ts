@@ -43,6 +43,9 @@ export function parseExactly(text: string): Json | undefined {
   return root.members[0]![1];
 }
 
+/** Removes the whitespace between the tokens of a text that is JSON. */
+export const compacted = (text: string): string => text.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|\s+/g, '$1');
+
 /** One member per line. Only whitespace differs from the original text. */
 export function indented(json: Json, indent = ''): string {
   if ('literal' in json) {

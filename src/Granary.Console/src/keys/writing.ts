@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import type { Bytes } from '../api/bytes';
 import { deleteIfUnchanged, putIfUnchanged, type Outcome } from '../api/keys';
 import type { Int64 } from '../api/types';
@@ -19,18 +19,32 @@ export interface Saving {
 export function useSaving(input: string): Saving {
   const [unchecked, setUnchecked] = useState<string | null>(null);
   const isUnchecked = unchecked === input;
+
+  // A write without a response may have taken effect. A conflict with it is none with another client.
+  const unanswered = useRef<{ key: Bytes; value: Bytes }[]>([]);
+  const write: Saving['save'] = async (key, value, modRevision) => {
+    const address = addressOf(key);
+    const writing = address ? correctState(address, value, modRevision) : putIfUnchanged(key, value, modRevision);
+    const outcome = await writing.catch((error: unknown) => {
+      unanswered.current.push({ key, value });
+      throw error;
+    });
+    const theirs = outcome.isDone ? null : outcome.theirs;
+    if (!theirs || !unanswered.current.some((own) => own.key === key && own.value === theirs.value)) {
+      return outcome;
+    }
+    unanswered.current = [];
+    return theirs.value === value ? { isDone: true, revision: theirs.modRevision } : write(key, value, theirs.modRevision);
+  };
   const save: Saving['save'] = async (key, value, modRevision) => {
     const address = addressOf(key);
-    if (!address) {
-      return putIfUnchanged(key, value, modRevision);
-    }
-    if (!isUnchecked) {
+    if (address && !isUnchecked) {
       await checkState(address, value).catch((error: unknown) => {
         setUnchecked(error instanceof UncheckedError ? input : null);
         throw error;
       });
     }
-    return correctState(address, value, modRevision);
+    return write(key, value, modRevision);
   };
   return { save, isUnchecked };
 }

@@ -56,7 +56,7 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
         class="toolbar"
         onSubmit={(event) => {
           event.preventDefault();
-          go('leases', { filter: String(new FormData(event.currentTarget).get('filter')) });
+          go('leases', { filter: String(new FormData(event.currentTarget).get('filter')).trimEnd() });
         }}
       >
         <label class="pair grow">

@@ -3,10 +3,11 @@ import { parse, show, toText, type Bytes } from '../api/bytes';
 import { isLost } from '../api/client';
 import { prefixRange } from '../api/keys';
 import { Watch, type Change } from '../api/watch';
-import { Changes } from '../keys/HistoryPane';
+import { Changes, WithoutPrevious } from '../keys/HistoryPane';
 import { Failure } from '../ui/Dialog';
 import { number } from '../ui/format';
 import { go, link } from '../ui/route';
+import { useSearch } from '../ui/search';
 import { useRedraw, useStore } from '../ui/store';
 import { placeOf, Rows, useSeen } from '../ui/VirtualList';
 import { LongKey } from './LongKey';
@@ -28,12 +29,13 @@ interface Seen extends Change {
 export function LiveView({ params }: { params: URLSearchParams }) {
   const prefix = parse(params.get('prefix') ?? '');
   const from = /^[1-9][0-9]*$/.test(params.get('from') ?? '') ? params.get('from') : null;
-  const [filter, setFilter] = useState('');
+  const { typed, wanted: filter, onInput } = useSearch('live');
+  const [starts, setStarts] = useState(0);
   const [kind, setKind] = useState('');
   const [isPaused, setPaused] = useState(false);
   const [selected, setSelected] = useState<Seen | null>(null);
   const liveness = useLiveness(prefix, from);
-  const { flow, state, error } = useFlow(prefix, from, liveness);
+  const { flow, state, error } = useFlow(prefix, from, starts, liveness);
   const isAhead = from !== null && liveness.revision !== null && BigInt(from) > BigInt(liveness.revision) + 1n;
   const isEarly = isAhead && !liveness.restored && flow.total === 0;
   const all = useMemo(() => flow.newestFirst(), [flow, flow.clears, isPaused, isPaused ? 0 : flow.total]);
@@ -50,6 +52,7 @@ export function LiveView({ params }: { params: URLSearchParams }) {
           onSubmit={(event) => {
             event.preventDefault();
             const data = new FormData(event.currentTarget);
+            setStarts(error ? starts + 1 : starts);
             go('live', { prefix: String(data.get('prefix')), from: String(data.get('from')) });
           }}
         >
@@ -66,7 +69,7 @@ export function LiveView({ params }: { params: URLSearchParams }) {
         <div class="toolbar">
           <label class="pair grow">
             <span>Key contains</span>
-            <input dir="auto" value={filter} spellcheck={false} onInput={(event) => setFilter(event.currentTarget.value)} />
+            <input dir="auto" value={typed} spellcheck={false} onInput={(event) => onInput(event.currentTarget.value)} />
           </label>
           <label class="pair">
             <span>Event type</span>
@@ -168,7 +171,11 @@ export function LiveView({ params }: { params: URLSearchParams }) {
               {{ delete: 'Deleted', put: 'Changed', create: 'Created' }[kindOf(selected)]} at revision {selected.revision}
               {selected.before ? `; previously modified at revision ${selected.before.modRevision}` : kindOf(selected) !== 'create' && '. The previous value has been compacted.'}
             </p>
-            <Changes before={selected.before?.value ?? null} after={selected.after?.value ?? null} />
+            {kindOf(selected) === 'put' && !selected.before ? (
+              <WithoutPrevious value={selected.after?.value ?? ''} reason="" />
+            ) : (
+              <Changes before={selected.before?.value ?? null} after={selected.after?.value ?? null} />
+            )}
           </article>
         )}
       </section>
@@ -237,7 +244,7 @@ class Flow {
 
 const sizeOf = ({ key, after, before }: Change): number => 200 + key.length + (after?.value.length ?? 0) + (before?.value.length ?? 0);
 
-function useFlow(prefix: Bytes, from: string | null, liveness: Liveness): { flow: Flow; state: string; error: Error | null } {
+function useFlow(prefix: Bytes, from: string | null, starts: number, liveness: Liveness): { flow: Flow; state: string; error: Error | null } {
   const { isStale, restored, onSeen } = liveness;
   const lost = useStore(isLost);
   const redraw = useRedraw();
@@ -271,6 +278,7 @@ function useFlow(prefix: Bytes, from: string | null, liveness: Liveness): { flow
         draw();
       },
       onError: setError,
+      onSilent: () => setState('reconnecting…'),
     });
     const timer = setInterval(() => {
       own.measure();
@@ -281,7 +289,7 @@ function useFlow(prefix: Bytes, from: string | null, liveness: Liveness): { flow
       clearInterval(timer);
       cancelAnimationFrame(frame);
     };
-  }, [prefix, from, restored]);
+  }, [prefix, from, starts, restored]);
   const trouble = error ? 'stopped' : lost ? 'reconnecting…' : isStale ? 'interrupted: the server does not respond' : null;
   return { flow: flow.current, state: trouble ?? state, error };
 }

@@ -7,6 +7,7 @@ import { duration, number } from '../ui/format';
 import { PageHead } from '../ui/PageHead';
 import { perform } from '../ui/perform';
 import { link } from '../ui/route';
+import { useSearch } from '../ui/search';
 import { useStore } from '../ui/store';
 import { useReport } from '../usage/api';
 import { Figure, Figures } from '../usage/Figures';
@@ -34,7 +35,7 @@ interface SubscriptionList {
 
 /** The durable subscriptions of grains, which only the root role may list. */
 export function StreamsView() {
-  const [prefix, setPrefix] = useState('');
+  const { typed, wanted: prefix, onInput } = useSearch('subscribers');
   const [skipped, setSkipped] = useState<Subscription | null>(null);
   const { value, error, reload } = useReport<SubscriptionList>('subscription/list', { subscriber_prefix: toBase64(parse(prefix)) }, 0);
   const { readOnly } = useStore(settings);
@@ -45,7 +46,7 @@ export function StreamsView() {
       <PageHead title="Streams" onRefresh={reload}>
         <label class="pair">
           <span>Subscriber starts with</span>
-          <input value={prefix} onInput={(event) => setPrefix(event.currentTarget.value)} />
+          <input value={typed} onInput={(event) => onInput(event.currentTarget.value)} />
         </label>
       </PageHead>
       <p class="quiet">
@@ -58,7 +59,9 @@ export function StreamsView() {
           These members have not reported their subscriptions: <bdi>{value.missing_members.join(', ')}</bdi>
         </p>
       )}
-      {value && !value.subscriptions && <p>No running member reports a subscription.</p>}
+      {value && !value.subscriptions && (
+        <p>{prefix === '' ? 'No running member reports a subscription.' : 'No subscriber starts with this.'}</p>
+      )}
       {value?.subscriptions && (
         <Figures
           label="List of subscriptions"
@@ -82,6 +85,8 @@ export function StreamsView() {
 }
 
 function Row({ subscription, onSkip }: { subscription: Subscription; onSkip: (() => void) | null }) {
+  // The text of GrainDelivery's timeout.
+  const hangs = subscription.last_error?.includes('The grain has not responded within') ?? false;
   return (
     <tr>
       <th scope="row" class="wrapping">
@@ -102,7 +107,8 @@ function Row({ subscription, onSkip }: { subscription: Subscription; onSkip: (()
       <Figure text={number(subscription.failures ?? 0)} />
       {onSkip && (
         <td>
-          {subscription.failures && (
+          {hangs && <span class="quiet">A skip does not help a handler that hangs.</span>}
+          {subscription.failures && !hangs && (
             <button type="button" class="small" onClick={onSkip}>
               Skip revision
             </button>

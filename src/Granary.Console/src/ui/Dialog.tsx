@@ -54,11 +54,12 @@ interface ConfirmProps {
   action: string;
   /** What is to be seen while it is done. */
   progress?: ComponentChildren;
+  isDisabled?: boolean;
   onConfirm: () => Promise<void>;
   onClose: () => void;
 }
 
-export function Confirm({ title, children, action, progress, onConfirm, onClose }: ConfirmProps) {
+export function Confirm({ title, children, action, progress, isDisabled = false, onConfirm, onClose }: ConfirmProps) {
   const { run, isBusy, error } = useAction(onConfirm, onClose);
   return (
     <Dialog title={title} onClose={onClose}>
@@ -69,7 +70,7 @@ export function Confirm({ title, children, action, progress, onConfirm, onClose 
         <button type="button" onClick={onClose}>
           {isBusy && progress ? 'Close' : 'Cancel'}
         </button>
-        <button type="button" class="danger" disabled={isBusy} onClick={run}>
+        <button type="button" class="danger" disabled={isBusy || isDisabled} onClick={run}>
           {isBusy ? 'Working…' : action}
         </button>
       </footer>

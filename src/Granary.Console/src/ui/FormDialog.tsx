@@ -25,9 +25,15 @@ interface FormDialogProps {
 }
 
 /** Asks for a few words, and does something with them. */
-export function FormDialog({ title, action, fields, children, onSubmit, onClose }: FormDialogProps) {
+export function FormDialog({ title, action, fields: given, children, onSubmit, onClose }: FormDialogProps) {
+  const fields = given.flatMap((one) => (one.isPassword ? [one, { ...one, name: `${one.name} again`, label: 'Repeat it' }] : [one]));
   const [values, setValues] = useState<Record<string, string>>(() => Object.fromEntries(fields.map(({ name, options, initial }) => [name, initial ?? options?.[0] ?? ''])));
-  const { run, isBusy, error } = useAction(() => onSubmit(values), onClose);
+  const { run, isBusy, error } = useAction(async () => {
+    if (given.some(({ name, isPassword }) => isPassword && values[name] !== values[`${name} again`])) {
+      throw new Error('The two passwords differ. Type both again.');
+    }
+    return onSubmit(values);
+  }, onClose);
   const set = (name: string, value: string): void => setValues((before) => ({ ...before, [name]: value }));
   const isWritten = fields.some(({ name, options, initial = '' }) => !options && values[name] !== initial);
   return (
@@ -48,7 +54,13 @@ export function FormDialog({ title, action, fields, children, onSubmit, onClose 
                 ))}
               </select>
             ) : (
-              <Written isPassword={isPassword ?? false} required={!isOptional} value={values[name]!} onInput={(value) => set(name, value)} />
+              <Written
+                isPassword={isPassword ?? false}
+                required={!isOptional}
+                readOnly={isBusy}
+                value={values[name]!}
+                onInput={(value) => set(name, value)}
+              />
             )}
           </label>
         ))}
@@ -70,11 +82,12 @@ export function FormDialog({ title, action, fields, children, onSubmit, onClose 
 interface WrittenProps {
   isPassword: boolean;
   required: boolean;
+  readOnly: boolean;
   value: string;
   onInput: (value: string) => void;
 }
 
-function Written({ isPassword, required, value, onInput }: WrittenProps) {
-  const common = { required, value, onInput: (event: { currentTarget: HTMLInputElement }) => onInput(event.currentTarget.value) };
+function Written({ isPassword, required, readOnly, value, onInput }: WrittenProps) {
+  const common = { required, readOnly, value, onInput: (event: { currentTarget: HTMLInputElement }) => onInput(event.currentTarget.value) };
   return isPassword ? <input type="password" autocomplete="new-password" {...common} /> : <input type="text" autocomplete="off" spellcheck={false} {...common} />;
 }
