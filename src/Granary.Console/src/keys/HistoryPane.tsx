@@ -122,7 +122,7 @@ export function HistoryPane({ newest, onRevision, resolve }: HistoryPaneProps) {
         {before || after.version === '1' ? (
           <Changes before={before?.value ?? null} after={after.value} />
         ) : (
-          <WithoutPrevious value={after.value} reason={end ?? 'Load the older versions to compare it.'} />
+          (end !== null || shown > 0) && <WithoutPrevious value={after.value} reason={end ?? 'Load the older versions to compare it.'} />
         )}
       </div>
     </div>
