@@ -140,7 +140,9 @@ internal sealed class WriteBatch
 
         var head = EntryHead.Read(rest.Span);
         rest = rest[BatchFormat.EntryHeadBytes..];
-        var isKnown = isCondition ? head.Kind <= (byte)Compare.Types.CompareTarget.Lease : head.Kind is BatchFormat.Put or BatchFormat.Delete;
+        var isKnown = isCondition
+            ? head.Kind <= (byte)Compare.Types.CompareTarget.Lease
+            : head.Kind is BatchFormat.Put or BatchFormat.Delete;
         if (!isKnown || (long)head.KeyBytes + head.EndBytes + head.ValueBytes > rest.Length)
         {
             return false;

@@ -133,7 +133,8 @@ internal sealed class LeaseGrain(
         return new LeaseRenewals(revision, ttls);
     }
 
-    public ValueTask<LeaseTimeToLiveResponse> TimeToLive(LeaseTimeToLiveRequest request, Caller caller, CancellationToken cancellationToken) =>
+    public ValueTask<LeaseTimeToLiveResponse> TimeToLive(
+        LeaseTimeToLiveRequest request, Caller caller, CancellationToken cancellationToken) =>
         queries.TimeToLive(_term, _timers, request, caller, cancellationToken);
 
     public async ValueTask<IReadOnlyList<LeaseRemaining>> Leases(Caller caller, CancellationToken cancellationToken)

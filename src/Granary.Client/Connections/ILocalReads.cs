@@ -2,7 +2,7 @@ using Granary.Protos;
 
 namespace Granary.Client.Connections;
 
-/// <summary>Linearizable reads from a replica in this process. They never wait, and leave to a request what they cannot read at once.</summary>
+/// <summary>Linearizable reads from a replica in this process. They never wait, and leave to a request what they cannot read.</summary>
 internal interface ILocalReads
 {
     /// <summary>Reads a txn of keys and short pages without conditions. Returns null if that takes a request.</summary>

@@ -16,7 +16,8 @@ public static class AlarmRules
 
     /// <summary>Whether a write may grow the store. A txn may if any of its branches may, including one that is not taken.</summary>
     public static bool TakesSpace(IMessage request) =>
-        request is PutRequest or LeaseGrantRequest || (request is TxnRequest { AsEtcd: var txn } && (Puts(txn.Success) || Puts(txn.Failure)));
+        request is PutRequest or LeaseGrantRequest
+        || (request is TxnRequest { AsEtcd: var txn } && (Puts(txn.Success) || Puts(txn.Failure)));
 
     private static bool Puts(RepeatedField<RequestOp> branch)
     {

@@ -48,7 +48,8 @@ internal sealed class StoreBatcher
     }
 
     /// <inheritdoc cref="ILocalReads.TryGet"/>
-    public int TryGet(ReadOnlySpan<Bytes> wanted, long revision, Span<KeyValue?> found) => _calls.Local?.TryGet(wanted, revision, found) ?? 0;
+    public int TryGet(ReadOnlySpan<Bytes> wanted, long revision, Span<KeyValue?> found) =>
+        _calls.Local?.TryGet(wanted, revision, found) ?? 0;
 
     /// <summary>Reads several keys, which need not be at one revision. Many go in txns of their own, and wait for no batch.</summary>
     public async Task<KeyValue?[]> Get(IReadOnlyList<Bytes> keys, CancellationToken cancellationToken)

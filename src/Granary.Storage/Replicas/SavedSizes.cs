@@ -3,7 +3,7 @@ using Granary.Storage.Binary;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>Keeps a stopped replica's <see cref="Replica.Sizes"/> in a file, so that its next start need not read the whole store.</summary>
+/// <summary>Keeps a stopped replica's <see cref="Replica.Sizes"/> in a file, so that its next start need not scan the store.</summary>
 /// <remarks>
 /// The file is only a shortcut. It counts for exactly the state that it names, and is deleted by the start that finds it, because it has
 /// keys that an erasure would miss.

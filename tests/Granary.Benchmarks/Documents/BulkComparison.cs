@@ -74,10 +74,14 @@ internal sealed class BulkComparison(CompareOptions options, int manyStates, Rep
         await Fill(granary.Services, count, cancellationToken);
         var all = granary.Services.GetRequiredService<GrainStates>().List<Customer>(typeof(GranaryCustomerGrain));
         var seconds = await CompareUpdates(all, count, rounds, cancellationToken);
-        var exported = await Seconds(count, () => Export(url, cancellationToken));
+        Print("update", seconds);
+        Print("export", await Seconds(count, () => Export(url, cancellationToken)));
         await CompareLatency(granary.Services, count, cancellationToken);
-        var cleared = await Seconds(count + OtherGrains, async () => (await all.ClearAsync(Unlimited, cancellationToken)).Counts.Changed);
-        await report.Output.WriteLineAsync($"\n{count:N0} states: update {seconds:F1} s, export {exported:F1} s, clear {cleared:F1} s");
+        Print("clear", await Seconds(count + OtherGrains, Clear));
+
+        async Task<long> Clear() => (await all.ClearAsync(Unlimited, cancellationToken)).Counts.Changed;
+
+        void Print(string work, double elapsed) => report.Output.WriteLine($"\n{work} of {count:N0} states: {elapsed:F1} s");
     }
 
     private async Task<double> CompareUpdates(StateQuery<Customer> all, int count, int rounds, CancellationToken cancellationToken)

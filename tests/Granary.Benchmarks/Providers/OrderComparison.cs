@@ -44,7 +44,8 @@ internal sealed class OrderComparison(CompareOptions options, int manyOrders, Re
 
                 rounds.RemoveAt(0);
                 var name = $"{work} {size}, {count:N0} orders, {(callers == 1 ? "one caller" : $"{callers} callers")}";
-                table.Row(name, "F0", Better.More, Median.Of(rounds, static one => one.Redis), Median.Of(rounds, static one => one.Granary));
+                var (other, own) = (Median.Of(rounds, static one => one.Redis), Median.Of(rounds, static one => one.Granary));
+                table.Row(name, "F0", Better.More, other, own);
 
                 async Task<double> RateOf(Orders orders) =>
                     (await new ClientLoad(options).Measure(callers, _ => call(orders.Next()), cancellationToken)).PerSecond;

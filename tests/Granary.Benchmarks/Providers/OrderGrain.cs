@@ -52,6 +52,11 @@ internal sealed class NestedLine
     [Id(3)]
     public decimal Price { get; set; }
 
-    public static NestedLine Next() =>
-        new() { Product = Guid.NewGuid(), Name = $"item {Random.Shared.Next(100_000)}", Quantity = 1, Price = Random.Shared.Next(9999) / 100m };
+    public static NestedLine Next() => new()
+    {
+        Product = Guid.NewGuid(),
+        Name = $"item {Random.Shared.Next(100_000)}",
+        Quantity = 1,
+        Price = Random.Shared.Next(9999) / 100m,
+    };
 }

@@ -30,7 +30,7 @@ internal sealed class ReplicatedRedis : IAsyncDisposable
         }
 
         _connection = await ConnectionMultiplexer.ConnectAsync($"127.0.0.1:{_servers[0].Port}");
-        await Eventually.Holds("both replicas follow", async () => await Wait(replicas: 2) == 2, TimeSpan.FromMinutes(1), cancellationToken);
+        await Eventually.Holds("both follow", async () => await Wait(replicas: 2) == 2, TimeSpan.FromMinutes(1), cancellationToken);
     }
 
     public void AddTo(ISiloBuilder silo)

@@ -20,7 +20,7 @@ public sealed class KilledChangeTests(BothServers servers)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     // It is a second cluster of the service, so that the grains stay with the test.
-    public static void Configure(ISiloBuilder silo, int seed)
+    internal static void Configure(ISiloBuilder silo, int seed)
     {
         AccountCluster.AddIndexes(silo.Configure<ClusterOptions>(cluster => cluster.ClusterId = $"{cluster.ServiceId}-{seed}"));
         silo.Services.AddHostedService<Changer>();

@@ -52,10 +52,9 @@ export function decode({ enums }: Encoding, value: Bytes): string {
 }
 
 // The invariant culture of .NET maps each character by itself, and leaves the dotless i and those that would become several.
-function folded(text: string): string {
-  const single = (from: string, to: string): string => (to.length === from.length && from !== 'ı' ? to : from);
-  return text.replace(/./gsu, (one) => single(one, single(one, one.toUpperCase()).toLowerCase()));
-}
+const mapped = (from: string, to: string): string => (to.length === from.length && from !== 'ı' ? to : from);
+
+const folded = (text: string): string => text.replace(/./gsu, (one) => mapped(one, mapped(one, one.toUpperCase()).toLowerCase()));
 
 // An entry has a time in UTC, without a zone. The result is as precise as the text.
 function utcOf(text: string): string | null {

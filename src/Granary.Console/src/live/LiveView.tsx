@@ -244,7 +244,13 @@ class Flow {
 
 const sizeOf = ({ key, after, before }: Change): number => 200 + key.length + (after?.value.length ?? 0) + (before?.value.length ?? 0);
 
-function useFlow(prefix: Bytes, from: string | null, starts: number, liveness: Liveness): { flow: Flow; state: string; error: Error | null } {
+interface FlowStatus {
+  flow: Flow;
+  state: string;
+  error: Error | null;
+}
+
+function useFlow(prefix: Bytes, from: string | null, starts: number, liveness: Liveness): FlowStatus {
   const { isStale, restored, onSeen } = liveness;
   const lost = useStore(isLost);
   const redraw = useRedraw();

@@ -114,7 +114,8 @@ internal sealed partial class FailurePolicy(QueueReader reader, SubscriberRecord
             message = message with { Stored = message.Stored with { OnlyItem = message.Stored.HandledItems } };
         }
 
-        var letter = new DeadLetterWrite(_services, message, subscription, $"{SubscriberFailure.CauseOf(failure)}", delivery.Loop.Subscriber);
+        var error = SubscriberFailure.CauseOf(failure).ToString();
+        var letter = new DeadLetterWrite(_services, message, subscription, error, delivery.Loop.Subscriber);
         try
         {
             if (await _services.Limits.TryAdmitDeadLetter(stream, letter.Charge) is { } refusal)

@@ -46,7 +46,7 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
             var value = slice == 0 ? [] : ValueOf(slice);
             if (mode == ReadMode.CachedOnly && slice != 0 && value.IsEmpty)
             {
-                // Without the disk, RocksDB returns an empty value for a key that may exist. It reports a missing key only if it is certain.
+                // Without the disk, RocksDB returns an empty value for a key that may exist. It reports a missing key only if certain.
                 throw new ColdReadException();
             }
 
