@@ -29,7 +29,7 @@ internal static class SubscriberFailure
 
     public static bool IsWrongType(Exception failure) => failure.Data.Contains(WrongTypeKey);
 
-    /// <summary>A silo of 9241692d takes this for an outage of the store, so the item waits until a newer one has its queue.</summary>
+    /// <summary>A silo of 0.2.0-alpha.0.1373 takes this for an outage of the store, so the item waits for a newer silo.</summary>
     public static GranaryException NeedsHandlerCall(GrainId subscriber) =>
         new($"{subscriber} is an IQueueHandler. Upgrade the silo that reads its queue.", StatusCode.Unavailable, mayHaveHappened: false)
         {

@@ -26,7 +26,7 @@ internal sealed class MoveKeys(IOptions<ClusterOptions> cluster)
     /// <summary>Holds a <see cref="MoveRecord"/>.</summary>
     public string Record => $"{Prefix}record";
 
-    /// <summary>Holds one of the constants. With <see cref="AllFinished"/>, it is the only record that 9241692d reads and writes.</summary>
+    /// <summary>Holds one of the constants. With <see cref="AllFinished"/>, it is the only record that 0.2.0-alpha.0.1373 uses.</summary>
     public string Phase => $"{Prefix}phase";
 
     public string AllFinished => $"{Prefix}finished";

@@ -19,7 +19,7 @@ internal sealed class MoveProgress
 
     public MoveRecord Record { get; }
 
-    /// <summary>Whether 9241692d has begun the move. It has one phase for all providers, and does not record their names.</summary>
+    /// <summary>Whether 0.2.0-alpha.0.1373 has begun the move. It has one phase for all providers, and does not name them.</summary>
     public bool IsUnrecorded => Has(_keys.Phase) && !Has(_keys.Record);
 
     /// <summary>Holds until a start has begun, repeated or reversed the move.</summary>

@@ -6,7 +6,7 @@ namespace Granary.Orleans.Queues.Readers;
 /// <summary>The tokens that a subscriber gets with its items, and may save.</summary>
 /// <remarks>
 /// Entries of several streams can share a revision. Each stream's indexes therefore start at a number of its own, so that a token of one
-/// stream never skips an item of another. A token of 9241692d has the plain index.
+/// stream never skips an item of another. A token of 0.2.0-alpha.0.1373 has the plain index.
 /// </remarks>
 internal static class ItemTokens
 {
