@@ -34,11 +34,10 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           completion  Print a shell completion script
           version     Print the version
           help        Show the flags of a command: granary help serve
-        Examples:
+        To read and write keys, use etcdctl or any etcd client. Examples of commands:
           granary --data-dir data                              Serve on localhost:2379
           granary snapshot restore backup.db --data-dir data   Restore a snapshot
           granary status --endpoints node1:2379,node2:2379     Check two servers
-        Read and write keys with etcdctl or any other etcd client.
         """;
 
     private const string ServeIntroduction =
