@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Granary.Orleans.Tests.OneTxn;
 using Granary.Orleans.Tests.Queues;
 using Granary.Orleans.Tests.Transactions;
@@ -16,6 +17,7 @@ public sealed class KilledChangeTests(BothServers servers)
     private const int Accounts = 1200;
     private const int Kept = 800;
     private const int Ages = 1000;
+    private const int MaxKills = 30;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -50,8 +52,10 @@ public sealed class KilledChangeTests(BothServers servers)
             var killAt = Math.Min(await Done() + random.Next(150, 400), Accounts + Accounts - Kept);
             string[] arguments = ["changes", store, cluster.Id, $"{LoopbackPorts.Take()}", $"{kills}"];
             await using var worker = new Daemon(Tool.Start(EntryPoint.Program, arguments));
-            await Eventually.Holds($"seed {seed} reaches {killAt}", async () => await Done() >= killAt, Extended, Cancellation);
+            await Eventually.Holds(
+                $"seed {seed} reaches {killAt}", async () => worker.HasExited || await Done() >= killAt, Extended, Cancellation);
             await worker.Kill(Cancellation);
+            Assert.True(kills < MaxKills, $"Seed {seed} makes no progress: {string.Join('\n', worker.Lines)}");
         }
 
         await ending.CancelAsync();
@@ -92,13 +96,28 @@ public sealed class KilledChangeTests(BothServers servers)
 
     private sealed class Changer(GrainStates states, IHostApplicationLifetime lifetime) : BackgroundService
     {
+        private const int MaxCalls = 400;
+
+        private int _calls;
+
         protected override async Task ExecuteAsync(CancellationToken stoppingToken)
         {
             await Task.Delay(Timeout.Infinite, lifetime.ApplicationStarted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var options = new ClearOptions { MaxPerSecond = 200 };
             var all = states.FindInRange<Account>("age");
-            await all.UpdateAsync("mark", static account => account with { Notes = account.Notes + "u" }, options, stoppingToken);
+            await all.UpdateAsync("mark", Mark, options, stoppingToken);
             await states.Find<Account>("tag", "cleared").ClearAsync(options, stoppingToken);
+        }
+
+        // On a busy machine, the test's own kill can come after the update's end.
+        private Account Mark(Account account)
+        {
+            if (Interlocked.Increment(ref _calls) == MaxCalls)
+            {
+                Process.GetCurrentProcess().Kill();
+            }
+
+            return account with { Notes = account.Notes + "u" };
         }
     }
 }
