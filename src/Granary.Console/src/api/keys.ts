@@ -97,6 +97,8 @@ export const unchanged = (key: Bytes, modRevision: Int64): object =>
 
 export const putOf = (key: Bytes, value: Bytes): object => ({ request_put: { key: toBase64(key), value: toBase64(value) } });
 
+export const deletionOf = (key: Bytes): object => ({ request_delete_range: { key: toBase64(key) } });
+
 /** Runs operations in one txn if a key is still of that revision. */
 export const guarded = (key: Bytes, modRevision: Int64, ...operations: object[]): Promise<Outcome> =>
   commit(key, [unchanged(key, modRevision)], operations);
@@ -120,7 +122,7 @@ export const putIfUnchanged = (key: Bytes, value: Bytes, modRevision: Int64): Pr
   guarded(key, modRevision, { request_put: { key: toBase64(key), value: toBase64(value), ...(modRevision === '0' ? {} : { ignore_lease: true }) } });
 
 export const deleteIfUnchanged = (key: Bytes, modRevision: Int64): Promise<Outcome> =>
-  guarded(key, modRevision, { request_delete_range: { key: toBase64(key) } });
+  guarded(key, modRevision, deletionOf(key));
 
 export interface Lease {
   id: Int64;

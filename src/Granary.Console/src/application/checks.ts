@@ -5,6 +5,7 @@ import { needsChunks, split, withLease } from './chunks';
 import { randomHex } from './names';
 import type { StateAddress } from './states';
 
+const leaseSeconds = 30;
 const responseTimeout = 5000;
 const pollInterval = 100;
 
@@ -30,7 +31,7 @@ async function objectionTo({ service, path }: StateAddress, value: Bytes): Promi
   const request = `${folder}requests/${id}/${path}`;
   const puts: [Bytes, Bytes][] = needsChunks(value) ? [...split(`${folder}chunks/${id}/`, value), [request, '']] : [[request, value]];
   try {
-    return await withLease(async (lease) => {
+    return await withLease(leaseSeconds * puts.length, async (lease) => {
       for (const [key, part] of puts) {
         await call('/v3/kv/put', { key: toBase64(key), value: toBase64(part), lease });
       }

@@ -1,13 +1,13 @@
 import { prefixEnd, toBase64, type Bytes } from '../api/bytes';
 import { call } from '../api/client';
-import { guarded, putOf, unchanged, type Outcome } from '../api/keys';
+import { deletionOf, guarded, putOf, unchanged, type Outcome } from '../api/keys';
 import type { Int64 } from '../api/types';
 import { randomHex } from './names';
 import type { StateAddress } from './states';
 
 // The default of GranaryGrainStorageOptions.PieceBytes. A reader takes chunks of any size.
 const chunkBytes = 1 << 20;
-const leaseSeconds = 600;
+const uploadSeconds = 600;
 
 export const needsChunks = (value: Bytes): boolean => value.length > chunkBytes;
 
@@ -23,8 +23,8 @@ export const deletionBelow = (prefix: Bytes): object => ({
 });
 
 /** Holds a lease during some work. It also ends if the page is closed. */
-export async function withLease<T>(work: (lease: Int64) => Promise<T>): Promise<T> {
-  const { ID } = await call<{ ID: Int64 }>('/v3/lease/grant', { TTL: leaseSeconds });
+export async function withLease<T>(seconds: number, work: (lease: Int64) => Promise<T>): Promise<T> {
+  const { ID } = await call<{ ID: Int64 }>('/v3/lease/grant', { TTL: seconds });
   try {
     return await work(ID);
   } finally {
@@ -43,8 +43,8 @@ export function writeChunks(
   const provider = `${address.service}storage/${address.provider}/`;
   const marker = `${provider}!unfinished/${id}`;
   const chunks = `${provider}pieces/${id}/`;
-  const unmark = { request_delete_range: { key: toBase64(marker) } };
-  return withLease(async (lease) => {
+  const unmark = deletionOf(marker);
+  return withLease(uploadSeconds, async (lease) => {
     const revision = revisionOf(await guarded(marker, '0', putOf(marker, lease)));
     try {
       for (const [key, chunk] of split(chunks, value)) {

@@ -1,6 +1,6 @@
-import { show, toBase64, type Bytes } from '../api/bytes';
+import { show, type Bytes } from '../api/bytes';
 import { ApiError } from '../api/client';
-import { commit, get, putOf, unchanged, type Outcome } from '../api/keys';
+import { commit, deletionOf, get, putOf, unchanged, type Outcome } from '../api/keys';
 import type { Int64 } from '../api/types';
 import { deletionBelow, needsChunks, writeChunks } from './chunks';
 import { needsTombstones } from './moves';
@@ -23,8 +23,6 @@ export async function clearState(address: StateAddress, modRevision: Int64): Pro
   }
   return replace(address, modRevision, [deletionOf(address.key), deletionOf(address.reference)]);
 }
-
-const deletionOf = (key: Bytes): object => ({ request_delete_range: { key: toBase64(key) } });
 
 // The txn also writes the notice of a recovery, on which every silo deactivates the grain (RecoveryWatch). The indexes follow the write
 // as they follow any other client's. The reference changes only with its state, so the state's revision guards both.

@@ -1,5 +1,5 @@
-import { show, toBase64, type Bytes } from '../api/bytes';
-import { get, guarded } from '../api/keys';
+import { show, type Bytes } from '../api/bytes';
+import { deletionOf, get, guarded, putOf } from '../api/keys';
 import { bytes } from '../ui/format';
 import { Backlog } from './backlog';
 import { backlogLimitOf } from './deployment';
@@ -56,8 +56,7 @@ export class Redelivery {
       this.fullStreams.add(stream.name);
       return 'full';
     }
-    const put = { request_put: { key: toBase64(entry), value: toBase64(stored.value) } };
-    const { isDone } = await guarded(stored.key, stored.modRevision, put, { request_delete_range: { key: toBase64(stored.key) } });
+    const { isDone } = await guarded(stored.key, stored.modRevision, putOf(entry, stored.value), deletionOf(stored.key));
     if (isDone) {
       backlog.add(entry);
     }
