@@ -11,7 +11,7 @@ import { chunksOf, withWholeValue, type StateAddress } from './states';
 export const correctState = (address: StateAddress, value: Bytes, modRevision: Int64): Promise<Outcome> =>
   needsChunks(value)
     ? writeChunks(address, value, (isUnfinished, operations) => replace(address, modRevision, operations, isUnfinished))
-    : replace(address, modRevision, [putOf(address.key, value), deletionOf(address.reference)]);
+    : replace(address, modRevision, [putOf(address.key, value)]);
 
 /** Deletes a state unless it has changed since a revision. */
 export async function clearState(address: StateAddress, modRevision: Int64): Promise<Outcome> {
@@ -21,20 +21,24 @@ export async function clearState(address: StateAddress, modRevision: Int64): Pro
         'Have the grain clear its state, or finish the move and deploy without it.',
     );
   }
-  return replace(address, modRevision, [deletionOf(address.key), deletionOf(address.reference)]);
+  return replace(address, modRevision, [deletionOf(address.key)]);
 }
 
 // The txn also writes the notice of a recovery, on which every silo deactivates the grain (RecoveryWatch). The indexes follow the write
 // as they follow any other client's. The reference changes only with its state, so the state's revision guards both.
-async function replace(address: StateAddress, modRevision: Int64, changes: object[], ...conditions: object[]): Promise<Outcome> {
+// A large state has the condition of its upload, and its changes put the new reference.
+async function replace(address: StateAddress, modRevision: Int64, changes: object[], upload?: object): Promise<Outcome> {
   const notice = `${address.service}storage/!recovered`;
   const operations = [...changes, putOf(notice, escaped(address.grain))];
   try {
     const { pair: reference } = await get(address.reference);
+    if (reference && !upload) {
+      operations.push(deletionOf(reference.key));
+    }
     if (reference) {
       operations.push(deletionBelow(chunksOf(address.key, reference)));
     }
-    const outcome = await commit(address.key, [unchanged(address.key, modRevision), ...conditions], operations);
+    const outcome = await commit(address.key, [unchanged(address.key, modRevision), ...(upload ? [upload] : [])], operations);
     return outcome.isDone || !outcome.theirs ? outcome : { ...outcome, theirs: await withWholeValue(outcome.theirs) };
   } catch (error) {
     if (error instanceof ApiError && error.isDenied) {
