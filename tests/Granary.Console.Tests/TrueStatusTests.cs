@@ -85,6 +85,19 @@ public sealed class TrueStatusTests(Browser browser) : ConsoleTest(browser)
         await Expect(page.GetByLabel("Differences")).ToHaveCountAsync(0);
     }
 
+    [Fact]
+    public async Task No_skip_is_offered_for_a_handler_that_hangs()
+    {
+        var page = await Blank();
+        const string List = """{"subscriptions":[{"subscriber":"YS8x","revision":"2","failures":"1","unresponsive":true}]}""";
+        await page.RouteAsync("**/subscription/list", static route => route.FulfillAsync(new() { Body = List }));
+
+        await page.GotoAsync(AddressOf("#/streams"));
+
+        await page.GetByText("A skip does not help a handler that hangs.").WaitForAsync();
+        await Expect(Button(page, "Skip revision")).ToHaveCountAsync(0);
+    }
+
     private async Task OpenSnapshots(IPage page)
     {
         await page.GotoAsync(AddressOf("#/cluster"));

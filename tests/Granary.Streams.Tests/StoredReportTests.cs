@@ -38,6 +38,23 @@ public sealed class StoredReportTests() : SiloTest(Product.Granary)
         await Recorder.Until("the report is gone", () => List("").Count == 0);
     }
 
+    [Fact]
+    public async Task A_skip_is_refused_while_the_handler_hangs()
+    {
+        await Start(configure: static options => options.ResponseTimeout = TimeSpan.FromMilliseconds(200));
+        var recorder = ScriptOf("a").Recorder;
+        var released = new TaskCompletionSource();
+        recorder.Before = _ => released.Task;
+        var revision = Store.Put("teams/a/1");
+        await Recorder.Until("the timeout is listed", () => List("").Any(static one => one.Unresponsive && one.Failures > 1));
+
+        var refusal = Assert.Throws<RpcException>(() => Skip(Assert.Single(List("scripted/a")).Subscriber, revision));
+
+        Assert.Contains("make its handler return or throw", refusal.Status.Detail, StringComparison.Ordinal);
+        released.SetResult();
+        await recorder.Receives("teams/a/1");
+    }
+
     private RepeatedField<SubscriptionStatus> List(string prefix) => Remote.Streams
         .SubscriptionList(new() { SubscriberPrefix = ByteString.CopyFromUtf8(prefix) }, cancellationToken: Cancellation).Subscriptions;
 

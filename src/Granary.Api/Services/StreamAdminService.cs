@@ -54,8 +54,17 @@ internal sealed class StreamAdminService(DeliveringSilos silos, Replica replica,
             throw CallErrors.Of(StatusCode.InvalidArgument, "granary: a subscription's ID has 32 hexadecimal digits");
         }
 
+        var list = await SubscriptionList(new SubscriptionListRequest { SubscriberPrefix = request.Subscriber, Limit = MaxLimit }, call);
+        if (list.Subscriptions.Any(one => one.Unresponsive && IsFailureOf(request, one)))
+        {
+            throw CallErrors.Of(
+                StatusCode.FailedPrecondition,
+                $"granary: {KeyText.Quoted(request.Subscriber)} does not respond, and the cause may be a later revision; "
+                + "make its handler return or throw, and restart its silo if it still hangs");
+        }
+
         var (responses, missing) = await silos.Invoke((silo, _) => silo.Skip(request), call.Deadline.Token);
-        var reports = ReadReports().FindAll(report => report.HasFailure(request));
+        var reports = ReadReports().FindAll(report => report.List.Subscriptions.Any(one => IsFailureOf(request, one)));
         foreach (var report in reports)
         {
             var key = ByteString.CopyFromUtf8($"{report.Skips}{Guid.NewGuid():N}");
@@ -73,6 +82,10 @@ internal sealed class StreamAdminService(DeliveringSilos silos, Replica replica,
             $"granary: no subscription of {KeyText.Quoted(request.Subscriber)} is failing at revision {request.Revision}{unknown}; "
             + "`granary streams` shows the subscriber and the revision of each failure");
     }
+
+    private static bool IsFailureOf(SubscriptionSkipRequest skip, SubscriptionStatus status) =>
+        status.Failures > 0 && status.Subscriber == skip.Subscriber && status.Revision == skip.Revision
+        && (skip.Id.Length == 0 || status.Id == Guid.Parse(skip.Id).ToString("N"));
 
     private List<StoredReport> ReadReports()
     {

@@ -96,7 +96,8 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
             }
             catch (Exception exception)
             {
-                RecordFailure(batch!.Items, StreamRetries.Summarize(exception), isOfHandler: false);
+                var error = StreamRetries.Summarize(exception);
+                RecordFailure(batch!.Items, error, isOfHandler: false, isTimeout: exception is TimeoutException);
                 services.Retries.Log(exception, _failure!.Count, subscription.Stream, subscription.Grain.ToString());
             }
 
@@ -165,7 +166,7 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
 
         if (result.Error is not null)
         {
-            RecordFailure(batch.Items[completed..], result.Error, isOfHandler: true);
+            RecordFailure(batch.Items[completed..], result.Error, isOfHandler: true, isTimeout: false);
             return false;
         }
 
@@ -185,7 +186,7 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
         acknowledged();
     }
 
-    private void RecordFailure(StreamItem[] suspects, string error, bool isOfHandler)
+    private void RecordFailure(StreamItem[] suspects, string error, bool isOfHandler, bool isTimeout)
     {
         if (_isolateUntil.IsBefore(suspects[^1].Next))
         {
@@ -194,7 +195,10 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
 
         var count = (_failure?.Count ?? 0) + 1;
         var handlerCount = (_failure?.HandlerCount ?? 0) + (isOfHandler ? 1 : 0);
-        _failure = new DeliveryFailure(suspects[0].Revision, suspects is [var only] ? only : null, count, handlerCount, error);
+        _failure = new DeliveryFailure(suspects[0].Revision, suspects is [var only] ? only : null, count, handlerCount, error)
+        {
+            IsTimeout = isTimeout,
+        };
         services.Metrics.CountFailure(subscription.Grain.Type);
     }
 
@@ -229,4 +233,8 @@ internal sealed partial class GrainDelivery(Subscription subscription, IStreamCu
 
 /// <summary>The failed attempts to deliver one item, of which <paramref name="HandlerCount"/> have reached the grain's handler.</summary>
 /// <param name="Cause">The item; null as long as a later one of its batch may have caused the failure.</param>
-internal sealed record DeliveryFailure(long Revision, StreamItem? Cause, int Count, int HandlerCount, string LastError);
+internal sealed record DeliveryFailure(long Revision, StreamItem? Cause, int Count, int HandlerCount, string LastError)
+{
+    /// <summary>Whether the grain has not responded to the last attempt.</summary>
+    public bool IsTimeout { get; init; }
+}

@@ -65,5 +65,6 @@ internal sealed class SubscriptionReport(List<SubscriptionState> states, long re
         Failures = state.Failure?.Count ?? 0,
         LastError = state.IsOrphaned ? "No running member has this grain type." : state.Failure?.LastError ?? "",
         Member = state.IsOrphaned ? "" : member,
+        Unresponsive = state.Failure is { IsTimeout: true },
     };
 }

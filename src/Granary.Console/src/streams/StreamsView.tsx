@@ -25,6 +25,7 @@ interface Subscription {
   failures?: string;
   last_error?: string;
   member?: string;
+  unresponsive?: boolean;
 }
 
 interface SubscriptionList {
@@ -85,8 +86,6 @@ export function StreamsView() {
 }
 
 function Row({ subscription, onSkip }: { subscription: Subscription; onSkip: (() => void) | null }) {
-  // The text of GrainDelivery's timeout.
-  const hangs = subscription.last_error?.includes('The grain has not responded within') ?? false;
   return (
     <tr>
       <th scope="row" class="wrapping">
@@ -107,8 +106,8 @@ function Row({ subscription, onSkip }: { subscription: Subscription; onSkip: (()
       <Figure text={number(subscription.failures ?? 0)} />
       {onSkip && (
         <td>
-          {hangs && <span class="quiet">A skip does not help a handler that hangs.</span>}
-          {subscription.failures && !hangs && (
+          {subscription.unresponsive && <span class="quiet">A skip does not help a handler that hangs.</span>}
+          {subscription.failures && !subscription.unresponsive && (
             <button type="button" class="small" onClick={onSkip}>
               Skip revision
             </button>
