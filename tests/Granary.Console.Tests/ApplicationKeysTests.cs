@@ -77,10 +77,37 @@ public sealed class ApplicationKeysTests(Browser browser) : ConsoleTest(browser)
         await SignIn(page, "ann", "anns");
 
         await Expect(Rows(page, "Grain types")).ToHaveTextAsync([new Regex(@"^cartstateDefault1\d\d B$")]);
-        await page.GetByText("There are no reminders.").WaitForAsync();
+        await Expect(page.GetByRole(AriaRole.Region, new() { Name = "Reminders" })).ToContainTextAsync("your roles do not permit reading");
         await Expect(page.GetByRole(AriaRole.Main)).Not.ToContainTextAsync("secret");
         await Expect(page.Locator(".failure")).ToHaveCountAsync(0);
         await Link(page, "cart").ClickAsync();
         await Expect(page.GetByLabel("Grain keys").GetByRole(AriaRole.Link)).ToHaveTextAsync(["ann"]);
+    }
+
+    [Fact]
+    [Needs(Need.Etcd)]
+    public async Task A_small_state_is_cleared_with_permission_to_write_only_its_key_and_the_notice()
+    {
+        await Put(($"{Carts}ann/state", "{}"));
+        await Users();
+        string[][] grants =
+            [["read", "orleans/", "--prefix"], ["readwrite", $"{Carts}ann/state"], ["write", "orleans/shop/storage/!recovered"]];
+        foreach (var grant in grants)
+        {
+            var granted = await Tool.Etcdctl(Server, Cancellation, ["--user=root:roots", "role", "grant-permission", "readers", .. grant]);
+            Assert.Equal(0, granted.ExitCode);
+        }
+
+        var page = await Open("#/application", Laptop);
+        await SignIn(page, "ann", "anns");
+        await Link(page, "cart").ClickAsync();
+        await Link(page, "ann").ClickAsync();
+
+        await Button(page, "Clear").ClickAsync();
+        await Button(Dialog(page), "Clear").ClickAsync();
+
+        await Expect(Dialog(page)).ToHaveCountAsync(0);
+        var left = await Tool.Etcdctl(Server, Cancellation, "--user=root:roots", "get", Carts, "--prefix");
+        Assert.Equal((0, ""), (left.ExitCode, left.All.Trim()));
     }
 }

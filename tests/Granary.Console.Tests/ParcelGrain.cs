@@ -62,3 +62,16 @@ internal sealed class ParcelGrain : Grain<ParcelState>, IParcelGrain, IQueueHand
 
     public Task HandleAsync(Scan item, StreamId stream) => throw new InvalidOperationException("The scale is broken.");
 }
+
+/// <summary>Two classes that fail at the same items.</summary>
+[ImplicitStreamSubscription("labels")]
+internal sealed class PrinterGrain : Grain<int>, IGrainWithStringKey, IQueueHandler<string>
+{
+    public Task HandleAsync(string item, StreamId stream) => throw new InvalidOperationException("There is no paper.");
+}
+
+[ImplicitStreamSubscription("labels")]
+internal sealed class CustomsGrain : Grain<int>, IGrainWithStringKey, IQueueHandler<string>
+{
+    public Task HandleAsync(string item, StreamId stream) => throw new InvalidOperationException("There is no paper.");
+}

@@ -50,6 +50,21 @@ public sealed class TypedValuesTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
+    public async Task The_letters_of_one_item_name_their_subscribers()
+    {
+        using var silo = await StartSilo();
+        await silo.Services.GetRequiredKeyedService<IStreamProvider>("mail").GetStream<string>("labels", "oslo").OnNextAsync("fragile");
+        var letters = KeyRange.Prefix("orleans/post/queues/mail/dead/");
+        await Eventually.Holds("both have failed", async () => await CountOf(letters) == 2, Generous, Cancellation);
+
+        var rows = Rows(await Open("#/application", Laptop), "Dead letters of mail");
+
+        await Expect(rows.Filter(new() { HasText = "printer/oslo" })).ToHaveCountAsync(1);
+        await Expect(rows.Filter(new() { HasText = "customs/oslo" })).ToHaveCountAsync(1);
+        await silo.StopAsync(Cancellation);
+    }
+
+    [Fact]
     public async Task An_index_is_searched_as_a_user_writes_and_a_large_state_is_corrected()
     {
         using var silo = await StartSilo();
@@ -85,10 +100,12 @@ public sealed class TypedValuesTests(Browser browser) : ConsoleTest(browser)
 
         await Eventually.Holds("it is packed", async () => (await parcel.Read()).Stage == Stage.Packed, Generous, Cancellation);
         Assert.Equal(2_500_000, (await parcel.Read()).Notes.Length);
-        var chunks = KeyRange.Prefix("orleans/post/storage/Default/pieces/");
-        Assert.Equal(3, (await Client.RangeAsync(chunks, new RangeOptions { CountOnly = true }, Cancellation)).Count);
+        Assert.Equal(3, await CountOf(KeyRange.Prefix("orleans/post/storage/Default/pieces/")));
         await silo.StopAsync(Cancellation);
     }
+
+    private async Task<long> CountOf(KeyRange keys) =>
+        (await Client.RangeAsync(keys, new RangeOptions { CountOnly = true }, Cancellation)).Count;
 
     private async Task<IHost> StartSilo()
     {

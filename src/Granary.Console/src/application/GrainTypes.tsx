@@ -6,6 +6,7 @@ import { useLoad } from '../ui/load';
 import { link } from '../ui/route';
 import { Figure, Figures } from '../usage/Figures';
 import { unescaped } from './names';
+import { NoRows } from './NoRows';
 import type { Source } from './reading';
 import type { FolderSize } from './sizes';
 import { grainTypesOf } from './states';
@@ -27,7 +28,7 @@ export function GrainTypes({ source }: { source: Source }) {
         </Figures>
       )}
       {isLoading && !value && <output class="quiet">Counting…</output>}
-      {value?.length === 0 && <p class="quiet">No grain has stored a state.</p>}
+      {value?.length === 0 && <NoRows source={source} prefix={`${source.service}storage/`} text="No grain has stored a state." />}
       {rows.some(({ isEstimate }) => isEstimate) && <p class="quiet">~ marks an estimate, which leaves out the chunks of large states.</p>}
     </section>
   );

@@ -4,6 +4,7 @@ import type { Bytes } from '../api/bytes';
 import { Failure } from '../ui/Dialog';
 import { plural } from '../ui/format';
 import { useLoad } from '../ui/load';
+import { NoRows } from './NoRows';
 import { listKeys, type Listing, type Source } from './reading';
 
 interface PagesProps<T> extends Pick<Listing, 'prefix' | 'size' | 'matchesValue'> {
@@ -46,7 +47,8 @@ export function Pages<T>({ source, prefix, size, matches = () => true, matchesVa
       <Failure error={error} />
       {!value && !error && <output class="quiet">{progress}</output>}
       {value && value.rows.length > 0 && children(value.rows)}
-      {value?.rows.length === 0 && <p class="quiet">{next === null ? end : `No match in these ${plural(value.examined, 'key')}.`}</p>}
+      {value?.rows.length === 0 && next === null && <NoRows source={source} prefix={prefix} text={end} />}
+      {value?.rows.length === 0 && next !== null && <p class="quiet">No match in these {plural(value.examined, 'key')}.</p>}
       {(hasTurned || next !== null) && (
         <div class="bar">
           <Turn label="Previous page" onTurn={from === null ? null : () => turn(starts.slice(0, -1))} />

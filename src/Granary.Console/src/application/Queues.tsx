@@ -8,6 +8,7 @@ import { Figure, Figures } from '../usage/Figures';
 import { entriesOf, publishedAt } from './entries';
 import { EntryCells } from './EntryCells';
 import { nameOf } from './names';
+import { NoRows } from './NoRows';
 import { Pages } from './Pages';
 import type { Source } from './reading';
 import { sizesOf, type FolderSize } from './sizes';
@@ -30,7 +31,7 @@ export function Queues({ source, providers }: { source: Source; providers: Bytes
     <section aria-labelledby="queues">
       <h3 id="queues">Queues</h3>
       <Failure error={error} />
-      {value && backlogs.length === 0 && <p class="quiet">No queue has a backlog.</p>}
+      {value && backlogs.length === 0 && <NoRows source={source} prefix={`${source.service}queues/`} text="No queue has a backlog." />}
       {backlogs.length > 0 && (
         <Figures label="Queues" texts={['Queue', 'Provider']} figures={['Entries', 'Backlog', 'Oldest entry']}>
           {backlogs.map((backlog) => (

@@ -6,7 +6,8 @@ import { number, plural } from '../ui/format';
 import { useLoad } from '../ui/load';
 import { Figures } from '../usage/Figures';
 import { listSilos, maxSilos } from './membership';
-import { nameOf } from './names';
+import { nameOf, root } from './names';
+import { NoRows } from './NoRows';
 import { timeOf, type Source } from './reading';
 import { Time } from './Time';
 
@@ -46,7 +47,7 @@ export function Silos({ source }: { source: Source }) {
     <section aria-labelledby="silos">
       <h3 id="silos">Silos</h3>
       <Failure error={error} />
-      {value && running.length === 0 && <p class="quiet">No running silo has its membership in this store.</p>}
+      {value && running.length === 0 && <NoRows source={source} prefix={root} text="No running silo has its membership in this store." />}
       {running.length > 0 && (
         <Figures label="Silos" texts={['Silo', 'Address', 'Cluster', 'Status', 'Started', 'Last heartbeat']} figures={[]}>
           {running.map((silo) => (
