@@ -45,6 +45,10 @@ internal static partial class CommandReference
             screens[command] = [.. help.Split('\n').Select(static line => line.TrimEnd())];
         }
 
+        // The import has the connection flags twice, with other words for the server.
+        screens["import"].RemoveAll(static line => IsConnectionFlag(line.Replace("--to-", "--", StringComparison.Ordinal)));
+        screens["import"].Insert(1, $"The {ConnectionName} for credentials apply to the source, and with the prefix --to- to the target.");
+
         var connection = screens["top"].FindAll(IsConnectionFlag);
         var shared = screens.Values.SelectMany(static screen => screen).Where(static line => Option().IsMatch(line))
             .Where(static line => !IsConnectionFlag(line) && !IsHelp(line))

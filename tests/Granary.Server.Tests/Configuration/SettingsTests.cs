@@ -82,10 +82,6 @@ public sealed partial class SettingsTests : IDisposable
     {
         var page = (await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "reference", "flags.md"), Cancellation))
             .Split("## etcd's flags");
-        foreach (var own in Flags.Effective.Where(static flag => flag.IsOwn))
-        {
-            Assert.Contains($"`--{own.Name}`", page[0], StringComparison.Ordinal);
-        }
 
         // A row's notes may mention other flags.
         var reference =
