@@ -42,26 +42,27 @@ internal static class IgnoredMembers
         foreach (var skipped in own.FindSkipped(type, text))
         {
             var value = byOffset[skipped.Offset];
-            if (skipped.Expected is { } expected && IsNew(value))
+            var place = value.Path is "" ? "The state" : value.Path;
+            var objection = skipped switch
             {
-                return $"{(value.Path is "" ? "The state" : value.Path)} takes {expected}, but has {value.Element}. Correct the value.";
-            }
-
-            if (skipped is { Expected: null, IsComputed: false } && !IsMarker(value) && IsNew(value))
+                { IsComputed: true } => IsEdited(value) ? Computed(type, value, isKept: kept.Exists(one => one.Path == value.Path)) : null,
+                _ when !IsNew(value) => null,
+                { Expected: { } expected } => $"{place} takes {expected}, but has {value.Element.GetRawText()}. Correct the value.",
+                { ReadAs: { } read } => $"{place} has {value.Element.GetRawText()}, which the grain would get as {read}. Use that form.",
+                _ => IsMarker(value) ? null : Unknown(type, value),
+            };
+            if (objection is not null)
             {
-                return Unknown(type, value);
-            }
-
-            if (skipped.IsComputed && kept.Find(one => one.Path == value.Path) is { } computed && !value.HasSameData(computed))
-            {
-                return $"{type.Name} computes {value.Path} from other members, so the grain would not get its value. " +
-                    "Change those members, and this one to match.";
+                return objection;
             }
         }
 
         return null;
 
         bool IsNew(JsonValues.Value value) => !earlier[value.Path].Any(one => JsonElement.DeepEquals(one.Element, value.Element));
+
+        bool IsEdited(JsonValues.Value computed) =>
+            kept.Find(one => one.Path == computed.Path) is { } actual ? !computed.HasSameData(actual) : IsNew(computed);
 
         ReadOnlyMemory<byte> Upgraded(Bytes state) => own is null ? state.Memory : StateUpgrade.ApplyAll(own.Describe(type), state.Memory);
     }
@@ -93,9 +94,13 @@ internal static class IgnoredMembers
         ? null
         : $"{type.Name} has no member at {member.Path}, so the grain would not get its value. Correct the name, or remove it.";
 
+    private static string Computed(Type type, JsonValues.Value member, bool isKept) =>
+        $"{type.Name} computes {member.Path} from other members, so the grain would not get its value. " +
+        (isKept ? "Change those members, and this one to match." : "Change those members, and remove this one.");
+
     private static bool IsObject(Bytes text) => text.Span.TrimStart(" \t\r\n"u8).StartsWith((byte)'{');
 
-    private static bool IsMarker(JsonValues.Value member) => member.Name is null or ['$', ..];
+    private static bool IsMarker(JsonValues.Value member) => member.Name is null or "$id" or "$ref" or "$type" or "$value" or "$values";
 
     // Another serializer may leave out such a value.
     private static bool IsDefault(JsonValues.Value member) => member.Element.ValueKind is JsonValueKind.Null or JsonValueKind.False

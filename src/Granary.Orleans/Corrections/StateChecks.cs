@@ -106,6 +106,11 @@ internal sealed partial class StateChecks(
                 return ignored;
             }
 
+            if (services.GetRequiredService<ExpiredStates>().HasExpired(type, state))
+            {
+                return "This state's time of expiry has passed, so it would be cleared. Enter a later time, or clear the state.";
+            }
+
             foreach (var index in indexes.Where(index => index.MayCover(type)))
             {
                 unique.AddRange(index.ValuesOf(state).Keys.Where(index.IsExclusive).Select(value => (index, value)));
@@ -113,8 +118,9 @@ internal sealed partial class StateChecks(
         }
         catch (Exception exception) when (exception is not OutOfMemoryException)
         {
-            // Further lines have advice for the class's author.
-            return $"The application cannot use this value as {type.Name}: {exception.Message.Split('\r', '\n')[0]} Correct the value.";
+            // Further sentences have advice for the class's author, or a position in another text.
+            var cause = exception.Message.Split([". ", "\r", "\n"], StringSplitOptions.None)[0].TrimEnd('.');
+            return $"The application cannot use this value as {type.Name}: {cause}. Correct the value.";
         }
 
         // The holder is not named, because the console's user may lack the permission to read it.

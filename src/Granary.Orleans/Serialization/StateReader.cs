@@ -335,4 +335,7 @@ internal readonly record struct SkippedMember(int Offset, bool IsComputed)
 {
     /// <summary>If the read has taken the value, but it is none of its type: what that type takes.</summary>
     public string? Expected { get; init; }
+
+    /// <summary>If the read has taken it for another value: the JSON of that one.</summary>
+    public string? ReadAs { get; init; }
 }

@@ -51,6 +51,26 @@ public sealed class CorrectedTextTests
         Assert.Matches(objection ?? "^$", ObjectionTo<Ticket>(Text, before, after) ?? "");
     }
 
+    [Theory]
+    [InlineData("Price", "\"12,50\"", "would get as 1250")]
+    [InlineData("Price", "1e-40", "would get as 0")]
+    [InlineData("Price", "1.250e1", null)]
+    [InlineData("Ratio", "9007199254740993", "would get as 9007199254740992")]
+    [InlineData("Ratio", "0.10", null)]
+    [InlineData("Ratio", "\"NaN\"", null)]
+    [InlineData("Length", "\"24:00:00\"", "would get as \"24.00:00:00\"")]
+    [InlineData("Length", "\"1.12:00:00\"", null)]
+    [InlineData("Day", "\"03.05.2027\"", "would get as \"2027-03-05\"")]
+    [InlineData("Day", "\"2027-05-03\"", null)]
+    [InlineData("At", "\"05/06/2027\"", "would get as \"2027-05-06T")]
+    [InlineData("At", "\"2027-05-06T10:00:00\"", "would get as \"2027-05-06T10:00:00[+-]")]
+    [InlineData("At", "\"2027-05-06T10:00:00.000Z\"", null)]
+    [InlineData("Name", "5", "would get as \"5\"")]
+    [InlineData("$Price", "3", @"has no member at \$Price")]
+    [InlineData("Twice", "4", "computes Twice .* remove this one")]
+    public void A_value_that_would_be_read_as_another_is_refused(string member, string value, string? objection) =>
+        Assert.Matches(objection ?? "^$", ObjectionTo<Booking>("{}\n", "{", $"{{\"{member}\":{value}") ?? "");
+
     [Fact]
     public void A_list_is_checked_too() =>
         Assert.StartsWith("[1] takes a whole number", ObjectionTo<List<long>>("[1,2]\n", "2", "2.5"), StringComparison.Ordinal);
@@ -61,6 +81,23 @@ public sealed class CorrectedTextTests
         var entered = text.Replace(before, after, StringComparison.Ordinal);
         var rewritten = Ours.Serialize(Ours.Deserialize<T>(new BinaryData(entered)));
         return IgnoredMembers.Objection(Ours, typeof(T), entered, rewritten.ToMemory(), text);
+    }
+
+    internal sealed class Booking
+    {
+        public decimal Price { get; set; }
+
+        public double Ratio { get; set; }
+
+        public TimeSpan Length { get; set; }
+
+        public DateOnly Day { get; set; }
+
+        public DateTimeOffset At { get; set; }
+
+        public string? Name { get; set; }
+
+        public decimal Twice => Price * 2;
     }
 
     internal sealed class Ticket

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
 
@@ -23,6 +24,33 @@ internal static class ExactScalars
             _ when isFlag && code is >= TypeCode.SByte and <= TypeCode.Decimal => "a number",
             _ => null,
         };
+    }
+
+    /// <summary>Returns the JSON of the value if the token is something else, as "12,50" for 1250, or "24:00:00" for 24 days.</summary>
+    public static string? ReadInstead(Utf8JsonReader entered, object? value, Action<Utf8JsonWriter, object> write)
+    {
+        var isText = entered.TokenType == JsonTokenType.String;
+        var isUnambiguous = value switch
+        {
+            null or Enum => true,
+            string or char or Guid or byte[] or BinaryData => isText,
+            DateTime => isText && entered.TryGetDateTime(out _),
+            DateTimeOffset => isText && entered.TryGetDateTime(out var time) && time.Kind != DateTimeKind.Unspecified,
+            _ => false,
+        };
+        if (isUnambiguous)
+        {
+            return null;
+        }
+
+        var text = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(text))
+        {
+            write(json, value!);
+        }
+
+        var read = JsonElement.Parse(text.WrittenSpan);
+        return JsonElement.DeepEquals(read, JsonElement.ParseValue(ref entered)) ? null : read.GetRawText();
     }
 
     private static bool IsNoFlag(Enum member) => $"{member:D}" == "0" && member.GetType().IsDefined(typeof(FlagsAttribute), inherit: false);

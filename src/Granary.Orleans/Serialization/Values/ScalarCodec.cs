@@ -125,9 +125,10 @@ internal sealed class ScalarCodec : TypeCodec
 
         var entered = json;
         var value = ReadPlain(ref json, reader, header);
-        if (ExactScalars.ExpectedInstead(entered, value) is { } expected)
+        var (expected, read) = (ExactScalars.ExpectedInstead(entered, value), ExactScalars.ReadInstead(entered, value, _write));
+        if (expected is not null || read is not null)
         {
-            reader.Skipped.Add(new SkippedMember(reader.OffsetOf(entered), IsComputed: false) { Expected = expected });
+            reader.Skipped.Add(new SkippedMember(reader.OffsetOf(entered), IsComputed: false) { Expected = expected, ReadAs = read });
         }
 
         return value;
