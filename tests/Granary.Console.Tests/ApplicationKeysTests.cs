@@ -78,6 +78,7 @@ public sealed class ApplicationKeysTests(Browser browser) : ConsoleTest(browser)
 
         await Expect(Rows(page, "Grain types")).ToHaveTextAsync([new Regex(@"^cartstateDefault1\d\d B$")]);
         await Expect(page.GetByRole(AriaRole.Region, new() { Name = "Reminders" })).ToContainTextAsync("your roles do not permit reading");
+        await page.GetByText("Without orleans/shop/model/, integer keys are hexadecimal").WaitForAsync();
         await Expect(page.GetByRole(AriaRole.Main)).Not.ToContainTextAsync("secret");
         await Expect(page.Locator(".failure")).ToHaveCountAsync(0);
         await Link(page, "cart").ClickAsync();

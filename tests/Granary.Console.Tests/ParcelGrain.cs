@@ -18,7 +18,11 @@ internal interface IParcelGrain : IGrainWithIntegerKey
 }
 
 [GenerateSerializer]
-internal sealed record ParcelState(string Email, DateTimeOffset SentAt, Stage Stage, string Notes);
+internal sealed record ParcelState(string Email, DateTimeOffset SentAt, Stage Stage, string Notes)
+{
+    [Id(0)]
+    public DateTimeOffset? ExpiresAt { get; init; }
+}
 
 [GenerateSerializer]
 internal abstract record Scan(string Place);
@@ -46,6 +50,9 @@ internal sealed record Weighed(string Place, decimal Kilograms, DateTimeOffset A
 
     [Id(6)]
     public uint Highest { get; init; }
+
+    [Id(7)]
+    public (int Row, string Shelf) Slot { get; init; }
 }
 
 /// <summary>Has a state and takes items with the types that the shop lacks. It fails at each item.</summary>
@@ -60,7 +67,8 @@ internal sealed class ParcelGrain : Grain<ParcelState>, IParcelGrain, IQueueHand
 
     public Task<ParcelState> Read() => Task.FromResult(State);
 
-    public Task HandleAsync(Scan item, StreamId stream) => throw new InvalidOperationException("The scale is broken.");
+    public Task HandleAsync(Scan item, StreamId stream) =>
+        throw new InvalidOperationException("The scale is broken.", new TimeoutException("The cable is loose."));
 }
 
 /// <summary>Two classes that fail at the same items.</summary>

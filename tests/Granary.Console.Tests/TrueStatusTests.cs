@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using static Microsoft.Playwright.Assertions;
 
 namespace Granary.Console.Tests;
@@ -6,7 +8,9 @@ namespace Granary.Console.Tests;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class TrueStatusTests(Browser browser) : ConsoleTest(browser)
 {
-    private protected override bool Expects(string complaint) => complaint.Contains("responded with a status of", StringComparison.Ordinal);
+    private protected override bool Expects(string complaint) =>
+        complaint.Contains("responded with a status of", StringComparison.Ordinal)
+        || complaint.Contains("WebSocket connection to", StringComparison.Ordinal);
 
     [Fact]
     public async Task Live_replaces_a_silent_connection_and_restarts_a_stopped_watch()
@@ -38,6 +42,23 @@ public sealed class TrueStatusTests(Browser browser) : ConsoleTest(browser)
         await Button(page, "Watch").ClickAsync();
 
         await Expect(page.GetByTestId("state")).ToHaveTextAsync("watching");
+    }
+
+    [Fact]
+    public async Task Live_closes_a_handshake_that_hangs()
+    {
+        using var silent = new TcpListener(IPAddress.Loopback, port: 0);
+        silent.Start();
+        var page = await Blank(new() { BypassCSP = true });
+        await page.AddInitScriptAsync($$"""
+            window.WebSocket = class extends WebSocket {
+              constructor() { super('ws://{{silent.LocalEndpoint}}'); }
+            };
+            """);
+        await page.GotoAsync(AddressOf("#/live"));
+        using var first = await silent.AcceptTcpClientAsync(Cancellation);
+
+        await Eventually.Holds("it connects again", () => Task.FromResult(silent.Pending()), Generous, Cancellation);
     }
 
     [Fact]

@@ -30,6 +30,7 @@ public sealed class TypedValuesTests(Browser browser) : ConsoleTest(browser)
             Ratio = 0.1f,
             Lowest = long.MinValue,
             Highest = uint.MaxValue,
+            Slot = (-1, "top"),
         };
         await silo.Services.GetRequiredKeyedService<IStreamProvider>("mail").GetStream<Scan>("scans", 16).OnNextAsync(scan);
         var page = await Open("#/application", Laptop);
@@ -38,14 +39,18 @@ public sealed class TypedValuesTests(Browser browser) : ConsoleTest(browser)
         await letter.Locator(".items summary").ClickAsync();
 
         await Expect(letter.Locator(".items pre")).ToContainTextAsync(
-            "Weighed { Place: “Oslo” Kilograms: -12.50 At: 2030-01-31T12:00:00Z IsFragile: true Stage: Sent " +
+            "Weighed { Place: “Oslo” Kilograms: -12.50 At: 2030-01-31T13:00:00+01:00 IsFragile: true Stage: Sent " +
             "Sizes: { “Oslo”: 0.1 } Delays: [ 1.01:30:00 ] Utc: 2030-01-31T12:00:00Z Day: 2030-02-01 Ratio: 0.1 " +
-            "Lowest: -9223372036854775808 Highest: 4294967295 }");
+            "Lowest: -9223372036854775808 Highest: 4294967295 Slot: { Item1: -1 Item2: “top” } }");
         await Expect(letter).ToContainTextAsync("parcel/16");
-        await page.GetByLabel("Search Dead letters").FillAsync("lea");
-        await page.GetByText("No dead letter matches.").WaitForAsync();
-        await page.GetByLabel("Search Dead letters").FillAsync("scale");
-        await Expect(letter).ToHaveCountAsync(1);
+        foreach (var (shared, own) in new[] { ("lea", "scale"), ("Kilograms", "cable") })
+        {
+            await page.GetByLabel("Search Dead letters").FillAsync(shared);
+            await page.GetByText("No dead letter matches.").WaitForAsync();
+            await page.GetByLabel("Search Dead letters").FillAsync(own);
+            await Expect(letter).ToHaveCountAsync(1);
+        }
+
         await silo.StopAsync(Cancellation);
     }
 
@@ -74,13 +79,14 @@ public sealed class TypedValuesTests(Browser browser) : ConsoleTest(browser)
         (string Index, string Text, string Shown)[] searches =
         [
             ("email", "Ann@Example.com ", "ann@example.com"), ("sent", "2030-01-31T12:00:00Z", "2030-01-31T12:00:00"),
-            ("sent", "2030-01-31 21:00+09:00", "2030-01-31T12:00:00"), ("stage", "sent", "Sent"),
+            ("sent", "2030-01-31 21:00+09:00", "2030-01-31T12:00:00"), ("hour", "13:00", "13:00:00"), ("targets", "class, Enum", "20"),
+            ("stage", "sent", "Sent"),
         ];
         foreach (var (index, text, shown) in searches)
         {
             await page.GotoAsync(AddressOf("#/application"));
             await Link(page, index).ClickAsync();
-            await page.GetByLabel("Find by value").FillAsync("0");
+            await page.GetByLabel("Find by value").FillAsync(index == "hour" ? "0:00" : "0");
             await page.GetByText("No entry matches.").WaitForAsync();
             await page.GetByLabel("Find by value").FillAsync(text);
             await Expect(Rows(page, "Index entries")).ToHaveTextAsync([new Regex($"^parcel/16{shown}")]);
@@ -104,6 +110,25 @@ public sealed class TypedValuesTests(Browser browser) : ConsoleTest(browser)
         await silo.StopAsync(Cancellation);
     }
 
+    [Fact]
+    public async Task A_correction_that_would_expire_the_state_is_refused()
+    {
+        using var silo = await StartSilo();
+        var parcel = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IParcelGrain>(16);
+        await parcel.Save(new ParcelState("", Noon, Stage.Sent, "") { ExpiresAt = Noon.AddYears(100) });
+        var page = await Open("#/application", Laptop);
+        await Link(page, "parcel").ClickAsync();
+        await Link(page, "16").ClickAsync();
+        await Button(page, "Correct").ClickAsync();
+        var editor = Dialog(page).Locator("textarea");
+
+        await editor.FillAsync((await editor.InputValueAsync()).Replace("2130", "2013", StringComparison.Ordinal));
+        await Button(Dialog(page), "Save").ClickAsync();
+
+        await Expect(Dialog(page)).ToContainTextAsync("so it would be cleared");
+        await silo.StopAsync(Cancellation);
+    }
+
     private async Task<long> CountOf(KeyRange keys) =>
         (await Client.RangeAsync(keys, new RangeOptions { CountOnly = true }, Cancellation)).Count;
 
@@ -120,6 +145,9 @@ public sealed class TypedValuesTests(Browser browser) : ConsoleTest(browser)
             .AddGranaryQueueStreams("mail", static queues => queues.RetryTime = TimeSpan.FromMilliseconds(1))
             .AddGranaryIndex<ParcelState>("email", static parcel => parcel.Email, ignoreCase: true)
             .AddGranaryIndex<ParcelState>("sent", static parcel => parcel.SentAt)
+            .AddGranaryIndex<ParcelState>("hour", static parcel => parcel.SentAt.TimeOfDay)
+            .AddGranaryIndex<ParcelState>("targets", static _ => AttributeTargets.Class | AttributeTargets.Enum)
+            .AddGranaryExpiry<ParcelState>(static parcel => parcel.ExpiresAt)
             .AddGranaryIndex<ParcelState>("stage", static parcel => parcel.Stage));
         var host = builder.Build();
         await host.StartAsync(Cancellation);

@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using Granary.Orleans.Serialization;
 using Granary.Orleans.Serialization.Objects;
 using Orleans;
@@ -43,10 +44,15 @@ internal sealed class ItemDescriber(TypeNames names)
         {
             [var item] => new TypeRecord(TypeKinds.List) { Item = Add(item) },
             [var key, var value] => new TypeRecord(TypeKinds.Map) { Key = Add(key), Item = Add(value) },
+            _ when TypeOrigin.IsFramework(type) && type.IsAssignableTo(typeof(ITuple)) =>
+                new TypeRecord(TypeKinds.Object) { Members = [.. type.GenericTypeArguments.Select(ItemOfTuple)] },
             _ when IsGenerated(type) => new TypeRecord(TypeKinds.Object) { Members = [.. MembersOf(type)] },
             _ => new TypeRecord(TypeOrigin.IsFramework(type) ? TypeKinds.Value : TypeKinds.Converted),
         };
     }
+
+    // Orleans numbers them from 1.
+    private MemberRecord ItemOfTuple(Type type, int index) => new($"Item{index + 1}", Add(type)) { StoredName = $"0.{index + 1}" };
 
     // Each level of a class has IDs of its own, and so has the primary constructor of a record.
     private List<MemberRecord> MembersOf(Type type)

@@ -74,6 +74,9 @@ export class Watch {
   private beat(): void {
     if (this.socket && this.awaitsResponse) {
       this.follower.onSilent?.();
+
+      // A browser starts no further handshake with the server while this one hangs.
+      this.socket.close();
       this.connect();
     } else if (this.socket) {
       this.awaitsResponse = true;

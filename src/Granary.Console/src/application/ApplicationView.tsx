@@ -17,7 +17,7 @@ import { modelOf } from './model';
 import { MoveProgress } from './MoveProgress';
 import { nameOf, root } from './names';
 import { QueueEntries, Queues } from './Queues';
-import { foldersOf, maxFolders, type Source } from './reading';
+import { foldersOf, maxFolders, mayReadAll, type Source } from './reading';
 import { Reminders } from './Reminders';
 import { Scheduled } from './Scheduled';
 import { Silos } from './Silos';
@@ -61,6 +61,7 @@ export function ApplicationView({ params }: { params: URLSearchParams }) {
       </PageHead>
       <Failure error={error ?? model.error} />
       {value && !value.isComplete && <p class="notice">Only the first {maxFolders} folders below {root} are read.</p>}
+      {source && service !== root && <Restrictions source={source} />}
       {source && states && <Grains key={states} source={source} folder={states} selected={key || null} />}
       {source && !states && queue && <QueueEntries key={queue} source={source} folder={queue} />}
       {source && !states && !queue && index && <IndexSearch key={index} source={source} folder={index} />}
@@ -70,6 +71,16 @@ export function ApplicationView({ params }: { params: URLSearchParams }) {
 }
 
 const showService = (service: string): void => go('application', { service });
+
+function Restrictions({ source: { service, readable } }: { source: Source }) {
+  const model = `${service}model/`;
+  return mayReadAll(readable, service) ? null : (
+    <p class="notice">
+      Your roles permit reading only some of this application's keys, so parts of it are missing here.
+      {!mayReadAll(readable, model) && ` Without ${show(model)}, integer keys are hexadecimal, and the members of items have no names.`}
+    </p>
+  );
+}
 
 function Overview({ source, applications, onChanged }: { source: Source; applications: Applications; onChanged: () => void }) {
   const providers = (signal: AbortSignal) => foldersOf(`${source.service}queues/`, source.readable, signal);

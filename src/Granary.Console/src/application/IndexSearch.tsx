@@ -8,6 +8,7 @@ import { GrainLink } from './GrainLink';
 import { IndexStatus } from './Indexes';
 import { decode, encode, hintOf, kindsOf, terminator, type Encoding } from './indexValues';
 import { nameOf } from './names';
+import { NoRows } from './NoRows';
 import { Pages } from './Pages';
 import { listKeys, type Source } from './reading';
 import { Search } from './Search';
@@ -47,7 +48,8 @@ export function IndexSearch({ source, folder }: { source: Source; folder: Bytes 
         ))}
       </div>
       <Failure error={error} />
-      {value && !value.definition && <p>This definition of the index does not exist.</p>}
+      {value && !value.definition && <NoRows source={source} prefix={parentOf(folder)} text="This definition does not exist." />}
+      {kinds.includes('d') && <p class="quiet">Times without a zone are in UTC.</p>}
       {value?.definition && (
         <p>
           <IndexStatus definition={value.definition} model={source.model} />

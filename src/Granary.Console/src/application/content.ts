@@ -69,6 +69,12 @@ export function summaryOf(content: Content): string {
   return (content.type || 'value') + (shown.length === 0 ? '' : ` (${shown.join(', ')})`);
 }
 
+/** What a search looks at: an item's type and its values, without the names and the placeholders that many items share. */
+export const searchedIn = (content: Content): string[] => [
+  typeof content === 'string' ? '' : content.type,
+  ...scalarsIn(content).filter((value) => value !== 'null' && !value.startsWith('(')),
+];
+
 // A field names its type only if that is not the declared one.
 function typeOf({ type }: Field, model: Model, declared: RecordedType | undefined): RecordedType | undefined {
   const kind = declared?.all[declared.key]?.Kind;

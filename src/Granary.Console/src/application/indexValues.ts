@@ -1,5 +1,6 @@
 import { fromText, show, type Bytes } from '../api/bytes';
 import type { Definition } from './definitions';
+import { spanOf, ticksOf } from './scalars';
 
 // These repeat IndexValues of Granary.Orleans. A value has parts, each of which starts with a letter for its kind.
 const separator = ' ';
@@ -13,7 +14,7 @@ const hints: Record<string, string> = {
   b: 'true or false',
   g: 'GUID',
   d: 'Time in UTC or with a zone, as 2030-01-31T12',
-  t: 'Ticks',
+  t: 'Time or duration, as 01:30:00',
   x: 'Hex digits',
   n: 'Number',
 };
@@ -23,7 +24,7 @@ export type Encoding = Pick<Definition, 'kinds' | 'ignoresCase' | 'enums'>;
 
 /** What a user enters for a part. */
 export const hintOf = ({ kinds, enums }: Encoding, part: number): string =>
-  enums[part]?.map(([name]) => name).join(', ') || (hints[kinds.charAt(part)] ?? 'Value');
+  enums[part]?.map(([name]) => name).join(' or ') || (hints[kinds.charAt(part)] ?? 'Value');
 
 /**
  * What the entries start with whose first parts are these. Only the last one may be incomplete, and a number never is.
@@ -32,8 +33,7 @@ export const hintOf = ({ kinds, enums }: Encoding, part: number): string =>
 export function encode({ kinds, ignoresCase, enums }: Encoding, entered: string[]): Bytes | null {
   const parts = entered.map((text, index) => {
     const kind = kinds[index] ?? 's';
-    const named = enums[index]?.find(([name]) => name.toLowerCase() === text.trim().toLowerCase());
-    return partOf(kind, named?.[1] ?? (ignoresCase && kind === 's' ? folded(text) : text));
+    return partOf(kind, numberOfNames(enums[index] ?? [], text) ?? (ignoresCase && kind === 's' ? folded(text) : text));
   });
   if (parts.includes(null)) {
     return null;
@@ -49,6 +49,12 @@ export const kindsOf = (value: Bytes): string => value.split(separator).map((par
 export function decode({ enums }: Encoding, value: Bytes): string {
   const texts = value.split(separator).map(textOf);
   return texts.map((text, index) => enums[index]?.find(([, number]) => number === text)?.[0] ?? text).join(', ');
+}
+
+// Flags are separated by commas, as .NET prints them.
+function numberOfNames(names: Encoding['enums'][number], text: string): string | null {
+  const numbers = text.split(/[,|]/).map((one) => names.find(([name]) => name.toLowerCase() === one.trim().toLowerCase())?.[1]);
+  return numbers.every((number) => number !== undefined) ? String(numbers.reduce((all, one) => all | BigInt(one), 0n)) : null;
 }
 
 // The invariant culture of .NET maps each character by itself, and leaves the dotless i and those that would become several.
@@ -72,7 +78,7 @@ function partOf(kind: string, text: string): Bytes | null {
     case 'n':
       return numberPartOf(text.trim());
     case 't':
-      return numberPartOf(text.trim())?.replace(/^/, 't') ?? null;
+      return numberPartOf(String(ticksOf(text.trim())))?.replace(/^/, 't') ?? null;
     case 'd':
       return utcOf(text.trim())?.replace(/^/, 'd') ?? null;
     case 'b':
@@ -111,7 +117,11 @@ function textOf(part: Bytes): string {
     case 'n':
       return numberOf(part);
     case 't':
-      return `${numberOf(rest)} ticks`;
+      return /^-?\d+$/.test(numberOf(rest)) ? spanOf(BigInt(numberOf(rest))) : show(part);
+    case 'd':
+      return show(rest.replace(/\.0*$|(\.\d*?)0+$/, '$1'));
+    case 'g':
+      return show(rest.replace(/^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})$/, '$1-$2-$3-$4-$5'));
     case 'b':
       return String(rest === '1');
     default:

@@ -78,6 +78,8 @@ async function whoseValues(keys: Bytes[], match: (pair: KeyValue) => boolean, si
 
 export const mayRead = (readable: Span[], key: Bytes): boolean => readable.some((span) => covers(span, spanOf(key, '')));
 
+export const mayReadAll = (readable: Span[], prefix: Bytes): boolean => readable.some((span) => covers(span, prefixSpan(prefix)));
+
 const readableRanges = (prefix: Bytes, readable: Span[]): Range[] =>
   readable.map((span) => common(span, prefixSpan(prefix))).filter((span) => !isEmpty(span)).map(rangeOf);
 

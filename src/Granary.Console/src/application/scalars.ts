@@ -41,7 +41,7 @@ export function scalarOf(type: string, field: Field): string | null {
     case 'DateTime':
       return dateTimeOf(number);
     case 'DateTimeOffset':
-      return Number.isNaN(millisecondsOf(field)) ? null : `${timeOf(utcTicksOf(field))}Z`;
+      return Number.isNaN(millisecondsOf(field)) ? null : localTimeOf(field);
     case 'DateOnly':
       return timeOf(number * ticksPerDay).slice(0, 10);
     case 'TimeOnly':
@@ -71,6 +71,12 @@ function utcTicksOf(time: Field): bigint {
   return BigInt.asUintN(62, fieldOf(time, 0)?.number ?? 0n) - (offset ? signed(offset) : 0n);
 }
 
+function localTimeOf(time: Field): string {
+  const local = BigInt.asUintN(62, fieldOf(time, 0)?.number ?? 0n);
+  const offset = local - utcTicksOf(time);
+  return timeOf(local) + (offset === 0n ? 'Z' : `${offset > 0n ? '+' : ''}${spanOf(offset).slice(0, -3)}`);
+}
+
 // The two highest bits are its kind. A local time is stored in UTC.
 const dateTimeOf = (bits: bigint): string => `${timeOf(BigInt.asUintN(62, bits))}${bits >> 62n === 0n ? '' : 'Z'}`;
 
@@ -80,11 +86,22 @@ function timeOf(ticks: bigint): string {
   return (date.toJSON()?.slice(0, 19) ?? 'invalid') + fraction;
 }
 
-function spanOf(ticks: bigint): string {
+export function spanOf(ticks: bigint): string {
   if (ticks < 0n) {
     return `-${spanOf(-ticks)}`;
   }
   return `${ticks >= ticksPerDay ? `${ticks / ticksPerDay}.` : ''}${timeOf(ticks % ticksPerDay).slice(11)}`;
+}
+
+/** The ticks of a TimeSpan as `spanOf` writes it, with optional seconds; null for another text. */
+export function ticksOf(span: string): bigint | null {
+  const match = /^(-?)(?:(\d+)\.)?(\d+):([0-5]\d)(?::([0-5]\d)(?:\.(\d{1,7}))?)?$/.exec(span);
+  if (!match) {
+    return null;
+  }
+  const [, sign, days = 0, hours = 0, minutes = 0, seconds = 0, fraction = ''] = match;
+  const whole = ((BigInt(days) * 24n + BigInt(hours)) * 60n + BigInt(minutes)) * 60n + BigInt(seconds);
+  return (whole * ticksPerSecond + BigInt(fraction.padEnd(7, '0'))) * (sign === '' ? 1n : -1n);
 }
 
 // Its parts are the scale and the sign, the highest 32 bits, and the lowest 64 bits.
