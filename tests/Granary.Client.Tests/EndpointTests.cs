@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Granary.Client.Connections;
+using Microsoft.Extensions.Logging;
 
 namespace Granary.Client.Tests;
 
@@ -13,22 +14,32 @@ public sealed class EndpointTests(BothServers servers) : ClientTest(servers)
     public async Task A_silent_connection_is_replaced_and_its_write_is_not_repeated(Product product)
     {
         await using var proxy = TcpProxy.To(Of(product));
-        var options = new GranaryClientOptions { CallTimeout = Generous, KeepAlivePingDelay = Extended };
+        var log = new RecordedLog();
+        using var loggers = new LoggerFactory([log]);
+        var options = new GranaryClientOptions { CallTimeout = Generous, KeepAlivePingDelay = Extended, LoggerFactory = loggers };
         options.Endpoints.Add($"http://{proxy.Endpoint}");
         await using var client = new GranaryClient(options);
 
         // A write succeeds if it is the first on its connection.
-        var writes = 0;
+        await client.PutAsync(Prefix, "", cancellationToken: Cancellation);
+        var writes = 1;
         var failure = await Assert.ThrowsAsync<GranaryException>(async () =>
         {
             for (; writes < 5; writes++)
             {
-                await client.PutAsync(Prefix, "", cancellationToken: Cancellation);
+                // .NET may open a spare socket for the second request, which must not serve the probes of the silent one.
+                proxy.Set(TcpProxy.Wire.Silent);
+                var put = client.PutAsync(Prefix, "", cancellationToken: Cancellation);
+                await Eventually.Holds("the endpoint is avoided", () => Task.FromResult(IsAvoided()), Generous, Cancellation);
                 proxy.SilenceOpenConnections();
+                proxy.Set(TcpProxy.Wire.Whole);
+                await put;
             }
         });
         Assert.Equal((Grpc.Core.StatusCode.Unavailable, true), (failure.StatusCode, failure.MayHaveHappened));
         Assert.Equal(writes, (await client.GetAsync(Prefix, Cancellation))!.Version);
+
+        bool IsAvoided() => log.Messages.LastOrDefault()?.StartsWith("Avoiding", StringComparison.Ordinal) is true;
     }
 
     [Fact]

@@ -4,7 +4,11 @@ using System.Net.Sockets;
 
 namespace Granary.Client.Connections;
 
-/// <summary>Opens and tracks the sockets of one <see cref="Connection"/>. It has one, unless the server limits its streams.</summary>
+/// <summary>Opens and tracks the sockets of one <see cref="Connection"/>. It usually has one.</summary>
+/// <remarks>
+/// .NET adds one at the server's limit of streams, and rarely for a request that races with the first. A probe cannot choose among them,
+/// so only the keep-alive pings find a silent socket beside one that serves.
+/// </remarks>
 internal sealed class Transports(ConnectionSettings settings, int firstAddress)
 {
     private readonly ClientCertificates _certificates = settings.Tls.Current();
