@@ -210,9 +210,16 @@ public abstract class ChangeTests(BothServers servers, Product product) : IAsync
         var described = items.Select(static item => $"{item.GetItem<int>()} {item.StreamId.GetKeyAsString()} {item.Id}");
         Assert.Equal(["3 erased2 a/b", "4 erased2 ", "5 shared "], described.Order(StringComparer.Ordinal));
         Assert.Equal((6, 1), (await _cluster.CountKeys($"{Folder}due/"), await _cluster.CountKeys($"{Folder}reminders/")));
-        var rest = await _cluster.Store.RangeAsync(KeyRange.Prefix(Folder), cancellationToken: Cancellation);
-        var texts = rest.KeyValues.Select(static one => $"{one.Key} {one.Value}".Replace("erased2", "", StringComparison.Ordinal));
-        Assert.DoesNotContain(texts, static text => text.Contains("erased", StringComparison.Ordinal));
+
+        // A queue's report of its failures follows them by a second.
+        await Eventually.Holds("no key names the grain", IsErased, Generous, Cancellation);
+
+        async Task<bool> IsErased()
+        {
+            var rest = await _cluster.Store.RangeAsync(KeyRange.Prefix(Folder), cancellationToken: Cancellation);
+            var texts = rest.KeyValues.Select(static one => $"{one.Key} {one.Value}".Replace("erased2", "", StringComparison.Ordinal));
+            return !texts.Any(static text => text.Contains("erased", StringComparison.Ordinal));
+        }
     }
 
     private static Account Older(Account account) => account with { Age = account.Age + 1000 };

@@ -150,7 +150,9 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 
         member.Disk.Crash();
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (_running.IsFaulted)
+
+        // DotNext keeps the failure of the crashed disk, and throws it again from its properties.
+        if (_running.Exception?.InnerExceptions.Any(static one => one.GetBaseException().Message != SimulatedDisk.CrashMessage) is true)
         {
             cluster.Checker.Report("unexpected exception", $"{_running.Exception}");
         }

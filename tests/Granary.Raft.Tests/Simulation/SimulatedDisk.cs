@@ -9,6 +9,8 @@ namespace Granary.Raft.Tests.Simulation;
 [SuppressMessage("Design", "CA1001", Justification = "The log that opens a handle owns it.")]
 internal sealed class SimulatedDisk(ulong member, Checker checker, Random random)
 {
+    public const string CrashMessage = "The process has crashed.";
+
     private readonly object _gate = new();
     private readonly List<(long Position, byte[] Record)> _durable = [];
     private long _lastPosition;
@@ -65,7 +67,7 @@ internal sealed class SimulatedDisk(ulong member, Checker checker, Random random
 
             if (_open != handle)
             {
-                throw new IOException("The process has crashed.");
+                throw new IOException(CrashMessage);
             }
 
             _durable.AddRange(records.Select(record => (++_lastPosition, record)));
