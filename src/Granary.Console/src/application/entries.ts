@@ -1,6 +1,6 @@
 import { show, toText, type Bytes } from '../api/bytes';
 import type { KeyValue } from '../api/keys';
-import { contentOf, searchedIn, type Content } from './content';
+import { contentOf, searchedIn, textOf, type Content } from './content';
 import { grainNameOf, type Model } from './model';
 import { valuesOf } from './reading';
 import { guidOf, millisecondsOf } from './scalars';
@@ -24,6 +24,7 @@ export const entriesOf = async (keys: Bytes[], model: Model, signal: AbortSignal
 
 /**
  * Matches the entries that have a text in their stream, their subscriber or their items, in any case. An empty text needs no filter.
+ * A member's name counts only together with its value, as in `Cents: 500`.
  * All exceptions have much in common, so only a word in the first line of one, or of an inner one, counts.
  */
 export function entryFilter(search: string, model: Model): ((stored: KeyValue) => boolean) | undefined {
@@ -31,7 +32,7 @@ export function entryFilter(search: string, model: Model): ((stored: KeyValue) =
   const word = new RegExp(`(?<![a-z])${RegExp.escape(wanted)}`);
   const matches = (stored: KeyValue): boolean => {
     const { stream, subscriber, items, error } = entryOf(stored, model);
-    const texts = [stream?.name ?? '', subscriber, ...items.flatMap(searchedIn)];
+    const texts = [stream?.name ?? '', subscriber, ...items.flatMap((item) => (wanted.includes(': ') ? textOf(item) : searchedIn(item)))];
     const messages = error?.split('\n').filter((line, index) => index === 0 || line.includes('---> ')) ?? [];
     return texts.some((text) => text.toLowerCase().includes(wanted)) || word.test(messages.join('\n').toLowerCase());
   };
