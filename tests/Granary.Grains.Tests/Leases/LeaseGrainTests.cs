@@ -62,6 +62,7 @@ public sealed class LeaseGrainTests
         for (var step = 0; step < 2 * seconds; step++)
         {
             _time.Advance(TimeSpan.FromSeconds(0.5));
+            await Grain(silos).Leases(Caller.Server, Cancellation);
             remaining = (await TimeToLive(silos)).TTL;
         }
 
