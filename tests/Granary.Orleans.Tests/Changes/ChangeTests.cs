@@ -212,13 +212,15 @@ public abstract class ChangeTests(BothServers servers, Product product) : IAsync
         Assert.Equal((6, 1), (await _cluster.CountKeys($"{Folder}due/"), await _cluster.CountKeys($"{Folder}reminders/")));
 
         // A queue's report of its failures follows them by a second.
-        await Eventually.Holds("no key names the grain", IsErased, Generous, Cancellation);
+        var reports = $"{Folder}failures/";
+        Assert.DoesNotContain(await Traces(), text => !text.StartsWith(reports, StringComparison.Ordinal));
+        await Eventually.Holds("no report names the grain", async () => await Traces() is [], Generous, Cancellation);
 
-        async Task<bool> IsErased()
+        async Task<List<string>> Traces()
         {
             var rest = await _cluster.Store.RangeAsync(KeyRange.Prefix(Folder), cancellationToken: Cancellation);
             var texts = rest.KeyValues.Select(static one => $"{one.Key} {one.Value}".Replace("erased2", "", StringComparison.Ordinal));
-            return !texts.Any(static text => text.Contains("erased", StringComparison.Ordinal));
+            return [.. texts.Where(static text => text.Contains("erased", StringComparison.Ordinal))];
         }
     }
 
