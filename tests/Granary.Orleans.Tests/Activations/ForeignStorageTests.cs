@@ -45,6 +45,7 @@ public sealed class ForeignStorageTests(BothServers servers) : IAsyncDisposable
     {
         await _cluster.AddAccountSilo(Wrap);
         var second = await _cluster.AddAccountSilo(Wrap);
+        await _cluster.AwaitKnown(second);
         await _cluster.Call(static _ => Task.CompletedTask);
         await _cluster.Handle(static _ => Task.CompletedTask);
 

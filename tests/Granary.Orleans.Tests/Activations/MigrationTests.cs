@@ -29,7 +29,7 @@ public sealed class MigrationTests(BothServers servers) : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         await _cluster.AddAccountSilo();
-        await _cluster.AddAccountSilo();
+        await _cluster.AwaitKnown(await _cluster.AddAccountSilo());
     }
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();

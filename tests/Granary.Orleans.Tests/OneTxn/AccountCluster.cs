@@ -55,6 +55,17 @@ internal static class AccountCluster
 
     public static GrainStates States(this QueueCluster cluster) => cluster.Services.GetRequiredService<GrainStates>();
 
+    /// <summary>Waits until the oldest silo knows this one and its classes. Orleans ignores a placement hint until then.</summary>
+    public static async Task<SiloAddress> AwaitKnown(this QueueCluster cluster, IHost host)
+    {
+        var silo = host.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+        var statuses = cluster.Services.GetRequiredService<ISiloStatusOracle>();
+        var manifests = cluster.Services.GetRequiredService<IClusterManifestProvider>();
+        await cluster.Await("the silo is known", () =>
+            statuses.GetApproximateSiloStatus(silo) == SiloStatus.Active && manifests.Current.Silos.ContainsKey(silo));
+        return silo;
+    }
+
     /// <param name="at">The silo on which a new activation is placed.</param>
     public static async Task In(this QueueCluster cluster, string key, Func<UserGrain, Task> action, IHost? at = null)
     {
@@ -62,13 +73,7 @@ internal static class AccountCluster
         Actions[id] = action;
         if (at is not null)
         {
-            // Orleans ignores the hint until the caller's silo knows the other and its classes.
-            var silo = at.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
-            var statuses = cluster.Services.GetRequiredService<ISiloStatusOracle>();
-            var manifests = cluster.Services.GetRequiredService<IClusterManifestProvider>();
-            await cluster.Await("the silo is known", () =>
-                statuses.GetApproximateSiloStatus(silo) == SiloStatus.Active && manifests.Current.Silos.ContainsKey(silo));
-            RequestContext.Set(IPlacementDirector.PlacementHintKey, silo);
+            RequestContext.Set(IPlacementDirector.PlacementHintKey, await cluster.AwaitKnown(at));
         }
 
         await cluster.Grain<IUserGrain>(key).Run(id);
