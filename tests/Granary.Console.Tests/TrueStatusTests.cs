@@ -8,9 +8,11 @@ namespace Granary.Console.Tests;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class TrueStatusTests(Browser browser) : ConsoleTest(browser)
 {
+    private bool _doesHandshakeHang;
+
     private protected override bool Expects(string complaint) =>
         complaint.Contains("responded with a status of", StringComparison.Ordinal)
-        || complaint.Contains("WebSocket connection to", StringComparison.Ordinal);
+        || (_doesHandshakeHang && complaint.Contains("WebSocket connection to", StringComparison.Ordinal));
 
     [Fact]
     public async Task Live_replaces_a_silent_connection_and_restarts_a_stopped_watch()
@@ -47,6 +49,7 @@ public sealed class TrueStatusTests(Browser browser) : ConsoleTest(browser)
     [Fact]
     public async Task Live_closes_a_handshake_that_hangs()
     {
+        _doesHandshakeHang = true;
         using var silent = new TcpListener(IPAddress.Loopback, port: 0);
         silent.Start();
         var page = await Blank(new() { BypassCSP = true });

@@ -45,7 +45,7 @@ internal static class IgnoredMembers
             var place = value.Path is "" ? "The state" : value.Path;
             var objection = skipped switch
             {
-                { IsComputed: true } => IsEdited(value) ? Computed(type, value, isKept: kept.Exists(one => one.Path == value.Path)) : null,
+                { IsComputed: true } => ObjectionToComputed(value),
                 _ when !IsNew(value) => null,
                 { Expected: { } expected } => $"{place} takes {expected}, but has {value.Element.GetRawText()}. Correct the value.",
                 { ReadAs: { } read } => $"{place} has {value.Element.GetRawText()}, which the grain would get as {read}. Use that form.",
@@ -61,8 +61,12 @@ internal static class IgnoredMembers
 
         bool IsNew(JsonValues.Value value) => !earlier[value.Path].Any(one => JsonElement.DeepEquals(one.Element, value.Element));
 
-        bool IsEdited(JsonValues.Value computed) =>
-            kept.Find(one => one.Path == computed.Path) is { } actual ? !computed.HasSameData(actual) : IsNew(computed);
+        string? ObjectionToComputed(JsonValues.Value computed)
+        {
+            var actual = kept.Find(one => one.Path == computed.Path);
+            var isEdited = actual is null ? IsNew(computed) : !computed.HasSameData(actual);
+            return isEdited ? Computed(type, computed, isKept: actual is not null) : null;
+        }
 
         ReadOnlyMemory<byte> Upgraded(Bytes state) => own is null ? state.Memory : StateUpgrade.ApplyAll(own.Describe(type), state.Memory);
     }

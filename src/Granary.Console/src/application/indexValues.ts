@@ -1,6 +1,6 @@
 import { fromText, show, type Bytes } from '../api/bytes';
 import type { Definition } from './definitions';
-import { spanOf, ticksOf } from './scalars';
+import { spanOf, ticksOf, withDashes } from './scalars';
 
 // These repeat IndexValues of Granary.Orleans. A value has parts, each of which starts with a letter for its kind.
 const separator = ' ';
@@ -121,7 +121,7 @@ function textOf(part: Bytes): string {
     case 'd':
       return show(rest.replace(/\.0*$|(\.\d*?)0+$/, '$1'));
     case 'g':
-      return show(rest.replace(/^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})$/, '$1-$2-$3-$4-$5'));
+      return show(withDashes(rest));
     case 'b':
       return String(rest === '1');
     default:

@@ -1,6 +1,7 @@
 import { fromText, show, toText, type Bytes } from '../api/bytes';
 import type { Span } from '../api/spans';
 import { membersOf, pairsOf } from './reading';
+import { withDashes } from './scalars';
 
 const maxRecords = 2000;
 
@@ -60,7 +61,7 @@ export function grainKeyOf(model: Model, type: Bytes, key: Bytes): string {
     case 'integer':
       return show(key.replace(/^[0-9A-F]{1,16}(?=\+|$)/, (digits) => String(BigInt.asIntN(64, BigInt(`0x${digits}`)))));
     case 'guid':
-      return show(key.replace(/^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})(?=\+|$)/, '$1-$2-$3-$4-$5'));
+      return show(key.replace(/^[^+]*/, withDashes));
     default:
       return show(key);
   }

@@ -63,6 +63,9 @@ export function guidOf(bytes: Bytes): string {
   return [...groups, bytes.slice(10)].map(toHex).join('-');
 }
 
+/** The usual form of a GUID that is given as 32 digits. Other text is returned unchanged. */
+export const withDashes = (digits: string): string => digits.replace(/^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})$/, '$1-$2-$3-$4-$5');
+
 const reversed = (bytes: Bytes): Bytes => bytes.split('').toReversed().join('');
 
 // It has the ticks of its local time, whose two highest bits are flags, and then the ticks of its offset.

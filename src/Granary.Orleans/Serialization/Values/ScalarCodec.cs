@@ -125,7 +125,8 @@ internal sealed class ScalarCodec : TypeCodec
 
         var entered = json;
         var value = ReadPlain(ref json, reader, header);
-        var (expected, read) = (ExactScalars.ExpectedInstead(entered, value), ExactScalars.ReadInstead(entered, value, _write));
+        var expected = ExactScalars.ExpectedInstead(entered, value);
+        var read = expected is null ? ExactScalars.ReadInstead(entered, value, _write) : null;
         if (expected is not null || read is not null)
         {
             reader.Skipped.Add(new SkippedMember(reader.OffsetOf(entered), IsComputed: false) { Expected = expected, ReadAs = read });
