@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Orleans.Tests.Activations;
 using Granary.Orleans.Tests.Queues;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -58,7 +59,7 @@ internal static class AccountCluster
     /// <summary>Waits until the oldest silo knows this one and its classes. Orleans ignores a placement hint until then.</summary>
     public static async Task<SiloAddress> AwaitKnown(this QueueCluster cluster, IHost host)
     {
-        var silo = host.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+        var silo = host.Address();
         var statuses = cluster.Services.GetRequiredService<ISiloStatusOracle>();
         var manifests = cluster.Services.GetRequiredService<IClusterManifestProvider>();
         await cluster.Await("the silo is known", () =>
