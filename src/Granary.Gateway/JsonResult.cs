@@ -68,9 +68,13 @@ internal static class JsonResult
         {
             var events = message.Descriptor.FindFieldByNumber(WatchResponse.EventsFieldNumber);
             writer.WriteStartArray(events.Name);
-            await foreach (var change in streamed.Events)
+
+            // The target may send between two events, so the writer must hold none of its memory then.
+            writer.Flush();
+            await foreach (var change in target.SendBeforeWaits(streamed.Events))
             {
                 await WriteValue(writer, target, events, change);
+                writer.Flush();
             }
 
             writer.WriteEndArray();

@@ -56,9 +56,39 @@ internal sealed class PacedWriter(IBufferWriter<byte> target, int sendBytes, Fun
     }
 
     /// <summary>Sends the unsent bytes if there are enough. Memory that was obtained before this call must not be used after it.</summary>
-    public ValueTask SendIfFull()
+    public ValueTask SendIfFull() => SendIfAtLeast(sendBytes);
+
+    /// <summary>Yields the items that an encoder writes, and sends the unsent bytes whenever the next item is not ready.</summary>
+    /// <remarks>
+    /// Kestrel's HTTP/2 writer spins on a pool thread while a stream has unflushed bytes. If as many connections did that as there are
+    /// CPUs, no thread would be left for the work that their encoders wait for, or for heartbeats.
+    /// </remarks>
+    public async IAsyncEnumerable<T> SendBeforeWaits<T>(IAsyncEnumerable<T> source)
     {
-        if (_writtenBytes - _sentBytes < sendBytes)
+        await using var items = source.GetAsyncEnumerator();
+        while (await MoveNext(items))
+        {
+            yield return items.Current;
+        }
+    }
+
+    private async ValueTask<bool> MoveNext<T>(IAsyncEnumerator<T> items)
+    {
+        var next = items.MoveNextAsync();
+        if (next.IsCompleted)
+        {
+            return await next;
+        }
+
+        // An enumerator must not be disposed of while it is moving, so a failed send waits for it too.
+        var moving = next.AsTask();
+        await Task.WhenAll(SendIfAtLeast(1).AsTask(), moving);
+        return await moving;
+    }
+
+    private ValueTask SendIfAtLeast(int bytes)
+    {
+        if (_writtenBytes - _sentBytes < bytes)
         {
             return default;
         }

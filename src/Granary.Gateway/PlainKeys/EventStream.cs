@@ -60,7 +60,7 @@ internal sealed class EventStream(HttpContext http, WatchCreateRequest create, R
     private async ValueTask WriteEvents(PacedWriter target, WatchResponse watched, IAsyncEnumerable<Event> events)
     {
         long? revision = null;
-        await foreach (var change in events)
+        await foreach (var change in target.SendBeforeWaits(events))
         {
             // Only this event shows whether the previous one has ended its revision.
             if (revision is not null)

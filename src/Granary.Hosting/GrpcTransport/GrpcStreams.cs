@@ -19,6 +19,9 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
     private static readonly WriteOptions Flushed = new();
     private static readonly WriteOptions Unflushed = new(WriteFlags.BufferHint);
 
+    // Responses wait here for the next flush, because Kestrel spins while it holds unflushed bytes (see PacedWriter.SendBeforeWaits).
+    private List<IMessage>? _held;
+
     public IMessage Current => requests!.Current;
 
     public async Task<bool> MoveNext(CancellationToken cancellationToken)
@@ -46,19 +49,23 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
         try
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (response is StreamedWatchResponse streamed)
+            var streamed = response as StreamedWatchResponse;
+            var size = streamed is null ? response.CalculateSize() : await streamed.Measure();
+            var isPaced = streamed is not null || size > MaxCopiedBytes;
+            if (!flush && !isPaced)
             {
-                await WriteStreamed(streamed, await streamed.Measure(), cancellationToken);
+                (_held ??= []).Add(response);
                 return;
             }
 
-            if (response.CalculateSize() > MaxCopiedBytes)
+            await WriteHeld();
+            if (isPaced)
             {
-                await WritePaced(response, cancellationToken);
+                await (streamed is null ? WritePaced(response, cancellationToken) : WriteStreamed(streamed, size, cancellationToken));
                 return;
             }
 
-            responses.WriteOptions = flush ? Flushed : Unflushed;
+            responses.WriteOptions = Flushed;
             var write = responses.WriteAsync(response, CancellationToken.None);
             if (!write.IsCompletedSuccessfully)
             {
@@ -68,6 +75,22 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
         catch (Exception exception) when (IsDisconnection(exception))
         {
             throw new CallerDisconnectedException(exception);
+        }
+    }
+
+    // The library completes these writes without waiting.
+    private async ValueTask WriteHeld()
+    {
+        if (_held is not { } held)
+        {
+            return;
+        }
+
+        _held = null;
+        responses.WriteOptions = Unflushed;
+        foreach (var response in held)
+        {
+            await responses.WriteAsync(response, CancellationToken.None);
         }
     }
 

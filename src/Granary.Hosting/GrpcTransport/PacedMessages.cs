@@ -33,7 +33,7 @@ internal static class PacedMessages
         target.Advance(GrpcFrames.HeaderBytes);
         response.Head.WriteTo(target);
         var field = response.Descriptor.FindFieldByNumber(WatchResponse.EventsFieldNumber);
-        await foreach (var change in response.Events)
+        await foreach (var change in target.SendBeforeWaits(response.Events))
         {
             await WriteDelimited(target, field, change);
         }
