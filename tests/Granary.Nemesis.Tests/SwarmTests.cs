@@ -91,15 +91,23 @@ public sealed class SwarmTests
         var jobs = Tier.Count(quick: defaultJobs, full: defaultJobs, "GRANARY_NEMESIS_JOBS");
         var options = new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = Cancellation };
         var deferred = new ConcurrentQueue<Scenario>();
+
+        // Two smaller scenarios with steady overwrites saturate the CPUs too.
+        using var overwriting = new SemaphoreSlim(1);
         await Parallel.ForEachAsync(scenarios, options, async (scenario, token) =>
         {
-            if (NeedsWholeMachine(scenario))
+            var overwrites = scenario.Has(Feature.SteadyOverwrites);
+            if (NeedsWholeMachine(scenario) || (overwrites && !await overwriting.WaitAsync(TimeSpan.Zero, token)))
             {
                 deferred.Enqueue(scenario);
                 return;
             }
 
             await Run(scenario, token);
+            if (overwrites)
+            {
+                overwriting.Release();
+            }
         });
 
         foreach (var scenario in deferred)
