@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Orleans.Tests.OneTxn;
 using Granary.Orleans.Tests.Queues;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -125,7 +126,7 @@ internal static class ScriptCluster
     /// <param name="at">The silo on which a new activation is placed.</param>
     public static async Task Call(this QueueCluster cluster, Func<ScriptGrain, Task> script, IHost? at = null)
     {
-        RequestContext.Set(IPlacementDirector.PlacementHintKey, (at ?? cluster.Hosts[0]).Address());
+        RequestContext.Set(IPlacementDirector.PlacementHintKey, await cluster.AwaitKnown(at ?? cluster.Hosts[0]));
         await cluster.Script().Call(script);
     }
 
