@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Globalization;
 using System.Text.RegularExpressions;
 using Granary.Nemesis.Tests.Histories;
 
@@ -15,7 +16,6 @@ internal sealed partial class OutageRecorder
     private readonly ConcurrentQueue<Outage> _ended = new();
     private readonly ConcurrentDictionary<Server, TimeSpan> _downSince = new();
     private readonly ConcurrentDictionary<(Server, string? Store), TimeSpan> _receivingSince = new();
-    private readonly ConcurrentDictionary<(Server, string? Store), TimeSpan> _loadingSince = new();
     private readonly ConcurrentDictionary<Server, bool> _isExiting = new();
     private int _snapshotLoads;
 
@@ -56,6 +56,9 @@ internal sealed partial class OutageRecorder
     [GeneratedRegex(@"\bstore ([a-z]+): ")]
     private static partial Regex StorePrefix();
 
+    [GeneratedRegex(@" in ([0-9.]+) s\.")]
+    private static partial Regex LoadTime();
+
     private void OnLogLine(Server server, string line)
     {
         var store = StorePrefix().Match(line) is { Success: true } prefix ? prefix.Groups[1].Value : null;
@@ -72,16 +75,13 @@ internal sealed partial class OutageRecorder
         {
             _receivingSince.TryAdd((server, store), _journal.Now);
         }
-        else if (Says("Loading the snapshot") && Says(": 0 chunks"))
-        {
-            _loadingSince[(server, store)] = _journal.Now;
-        }
         else if (Says("Loaded the snapshot") || Says("Loaded the base snapshot"))
         {
             Interlocked.Increment(ref _snapshotLoads);
 
-            // The writes fail when the load starts.
-            var start = _loadingSince.TryRemove((server, store), out var loading) ? loading : _journal.Now;
+            // The writes fail when the load starts. On a slow disk, that is long before its first line of progress.
+            var seconds = LoadTime().Match(line) is { Success: true } time ? time.Groups[1].Value : "0";
+            var start = _journal.Now - TimeSpan.FromSeconds(double.Parse(seconds, CultureInfo.InvariantCulture));
             _ended.Enqueue(new(server.Endpoint, OutageKind.Snapshot, start, _journal.Now) { Store = store });
             if (_receivingSince.TryRemove((server, store), out var firstChunk))
             {

@@ -76,7 +76,7 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
         // A lock also waits for its holder.
         FailureKind.Timeout when call.Operation is Operation.Lock && failure.Code == StatusCode.DeadlineExceeded => true,
 
-        // The member logs the start of a snapshot's load only after it has failed the writes.
+        // The member fails the writes before it starts to time a snapshot's load.
         FailureKind.Timeout when call.Operation is not Operation.Read
             && health.Was(failure.Member, OutageKind.Snapshot, call.Start, failure.Time + Health.Recovery) => true,
         FailureKind.Timeout when failure.Time - call.Start >= RequestTimeout =>
