@@ -53,14 +53,14 @@ internal sealed class EventStream(HttpContext http, WatchCreateRequest create, R
             http.Response.Headers["X-Accel-Buffering"] = "no";
         }
 
-        var events = streamed?.Events ?? watched.Events.ToAsyncEnumerable();
-        return ResponseSender.Write(http, target => WriteEvents(target, watched, events), cancellationToken);
+        return ResponseSender.Write(http, target => WriteEvents(target, watched, streamed), cancellationToken);
     }
 
-    private async ValueTask WriteEvents(PacedWriter target, WatchResponse watched, IAsyncEnumerable<Event> events)
+    private async ValueTask WriteEvents(PacedWriter target, WatchResponse watched, StreamedWatchResponse? streamed)
     {
+        var events = streamed is null ? watched.Events.ToAsyncEnumerable() : target.SendBeforeWaits(streamed.Events);
         long? revision = null;
-        await foreach (var change in target.SendBeforeWaits(events))
+        await foreach (var change in events)
         {
             // Only this event shows whether the previous one has ended its revision.
             if (revision is not null)
